@@ -7,6 +7,7 @@ namespace Aspire.Hosting;
 /// <summary>Adds RaftStore to an AppHost.</summary>
 public static class RaftStoreBuilderExtensions
 {
+    /// <summary>The flags for a node's name, directory and addresses, which <see cref="WithFlag"/> refuses.</summary>
     private static readonly string[] OwnFlags =
     [
         "name",
@@ -136,15 +137,16 @@ public static class RaftStoreBuilderExtensions
         ArgumentNullException.ThrowIfNull(builder);
         ArgumentException.ThrowIfNullOrWhiteSpace(path);
         path = builder.Resource.ServerPath = Path.GetFullPath(path, builder.ApplicationBuilder.AppHostDirectory);
+
+        // A published application has no nodes, so its path is not checked.
         foreach (ExecutableResource node in builder.Resource.Nodes)
         {
-            builder
-                .ApplicationBuilder.CreateResourceBuilder(node)
-                .WithCommand(
-                    File.Exists(path)
-                        ? path
-                        : throw new FileNotFoundException($"WithServer: {path} does not exist.", path)
-                );
+            if (!File.Exists(path))
+            {
+                throw new FileNotFoundException($"WithServer: {path} does not exist.", path);
+            }
+
+            builder.ApplicationBuilder.CreateResourceBuilder(node).WithCommand(path);
         }
 
         return builder;
@@ -166,9 +168,12 @@ public static class RaftStoreBuilderExtensions
         ArgumentNullException.ThrowIfNull(builder);
         ArgumentException.ThrowIfNullOrWhiteSpace(name);
         ArgumentNullException.ThrowIfNull(value);
-        builder.Resource.Flags[name] = !OwnFlags.Contains(name)
-            ? value
-            : throw new ArgumentException($"AddRaftStore sets the flag '{name}' itself.", nameof(name));
+        if (OwnFlags.Contains(name))
+        {
+            throw new ArgumentException($"AddRaftStore sets the flag '{name}' itself.", nameof(name));
+        }
+
+        builder.Resource.Flags[name] = value;
         return builder;
     }
 

@@ -49,7 +49,10 @@ public sealed class ArchiveAuditor(BackupArchive archive)
             _listedFrom = manifest.LastRevision + 1;
         }
 
-        while (_listedFrom > manifest.FirstRevision && !(_pending.Max?.Revision >= _listedFrom))
+        // List older changes until the newest pending file lies in the listed range.
+        while (
+            _listedFrom > manifest.FirstRevision && (_pending.Max is not { } newest || newest.Revision < _listedFrom)
+        )
         {
             long from = manifest
                 .Backups.Select(backup => backup.Revision)

@@ -51,11 +51,12 @@ public sealed partial record ArchiveFile(ClusterId Cluster, long Revision, DateT
     public static IComparer<ArchiveFile?> ByName { get; } =
         Comparer<ArchiveFile?>.Create(
             (one, other) =>
-                (one?.Revision, one?.Time, one?.After).CompareTo((other?.Revision, other?.Time, other?.After))
-                    is not 0
-                        and int order
-                    ? order
-                    : string.CompareOrdinal(one?.KeyId, other?.KeyId)
+            {
+                int order = (one?.Revision, one?.Time, one?.After).CompareTo(
+                    (other?.Revision, other?.Time, other?.After)
+                );
+                return order != 0 ? order : string.CompareOrdinal(one?.KeyId, other?.KeyId);
+            }
         );
 
     /// <summary>The UTC time for a number of milliseconds since 1970.</summary>
@@ -87,6 +88,7 @@ public sealed partial record ArchiveFile(ClusterId Cluster, long Revision, DateT
     /// <summary>Parses a name; null if it is not the name of an archive file.</summary>
     internal static ArchiveFile? Parse(ClusterId cluster, string name, long bytes)
     {
+        // The groups are 1 revision, 2 time, 3 after, 4 key id. If the name does not match, the time is empty.
         GroupCollection parts = Pattern.Match(name).Groups;
         string? keyId = parts[4].Success ? parts[4].Value : null;
         return DateTime.TryParseExact(

@@ -13,7 +13,14 @@ namespace RaftStore.Backup;
 /// </param>
 public sealed record RestoredStore(KvStore Store, EntryId LastEntry, IReadOnlyList<string> Warnings);
 
-/// <summary>One run of <see cref="BackupArchive.Restore"/>.</summary>
+/// <summary>
+/// One run of <see cref="BackupArchive.Restore"/>: loads a full backup, and replays change files up to the restore
+/// point.
+/// </summary>
+/// <remarks>
+/// The result is in doubt if the files do not prove that it is the requested state. "Tables" are the users and
+/// settings, whose changes create no revision.
+/// </remarks>
 internal sealed class ArchiveRestore(BackupArchive archive, RestorePoint point, Action<int> progress)
 {
     private readonly List<string> _warnings = [];
@@ -65,6 +72,8 @@ internal sealed class ArchiveRestore(BackupArchive archive, RestorePoint point, 
             ? TargetAt(time, catalog)
             : ReplayTarget.AtRevision(point.Revision);
         IReadOnlyList<ArchiveFile> plan = catalog.Plan(point);
+
+        // A plan starts with its full backup. Fall back to older backups until the replay may start from one.
         while (
             point.Time is not null
             && !target.MayStartFrom(plan[0].Revision, Read(plan[0], reader => reader.Metadata.ClusterTimeMs))
@@ -83,11 +92,11 @@ internal sealed class ArchiveRestore(BackupArchive archive, RestorePoint point, 
         try
         {
             ChangeArchiveReplayer replay = new(store, target);
-            bool goesOn = true;
+            bool needsMore = true;
             HashSet<string> linked = [];
-            foreach (ArchiveFile file in plan.Skip(1).TakeWhile(_ => goesOn))
+            foreach (ArchiveFile file in plan.Skip(1).TakeWhile(_ => needsMore))
             {
-                (goesOn, EntryId entry) = Read(file, reader =>
+                (needsMore, EntryId entry) = Read(file, reader =>
                 {
                     ChangeArchiveReader changes = BackupArchive.OpenChanges(file, reader, progress);
                     linked.Add(changes.Previous);
@@ -99,7 +108,8 @@ internal sealed class ArchiveRestore(BackupArchive archive, RestorePoint point, 
                 }
             }
 
-            // A file that repairs a gap may span many changes of users. The shorter files that it overlaps know more.
+            // A file that repairs a gap may span many changes of users. The shorter files that it overlaps may have the
+            // users in between. The query is lazy, so it ends as soon as the tables are no longer in doubt.
             IEnumerable<ArchiveFile> overlapped = catalog
                 .Changes.Except(plan)
                 .Where(file => file.After <= store.Current.Revision && archive.CanRead(file))
@@ -118,11 +128,11 @@ internal sealed class ArchiveRestore(BackupArchive archive, RestorePoint point, 
                 replay,
                 plan[0],
                 linked
-                    .Select(name => ArchiveFile.Parse(catalog.Cluster, name, 0))
+                    .Select(name => ArchiveFile.Parse(catalog.Cluster, name, bytes: 0))
                     .OfType<ArchiveFile>()
                     .Except(catalog.Changes)
             );
-            if (goesOn && point.Revision == long.MaxValue && plan[0].Time != point.Time)
+            if (needsMore && point.Revision == long.MaxValue && plan[0].Time != point.Time)
             {
                 CheckEnd(catalog, plan);
             }
@@ -191,9 +201,13 @@ internal sealed class ArchiveRestore(BackupArchive archive, RestorePoint point, 
         long reached = plan[^1].Revision;
         if (reached < catalog.LastRevision)
         {
-            _warnings.Add(
-                point.AllowsInexact ? catalog.GapAfter(reached) : throw catalog.NotFound(catalog.GapAfter(reached))
-            );
+            string gap = catalog.GapAfter(reached);
+            if (!point.AllowsInexact)
+            {
+                throw catalog.NotFound(gap);
+            }
+
+            _warnings.Add(gap);
             return;
         }
 
@@ -201,12 +215,16 @@ internal sealed class ArchiveRestore(BackupArchive archive, RestorePoint point, 
         // encryption is turned on or off.
         ArchiveFile? last = catalog.Manifest?.Last
             ?? catalog.Changes.Concat(catalog.Missing).Where(file => file.After is not null).Max(ArchiveFile.ByName);
-        ArchiveFile? lost =
-            last?.Revision == reached && !plan.Contains(last) && (archive.CanRead(last) || plan[0].Time < last.Time)
-                ? last
-                : catalog.Missing.FirstOrDefault(file =>
-                    file.After is null && file.Revision == reached && plan.All(used => used.Time < file.Time)
-                );
+        bool isLastSkipped =
+            last is not null
+            && last.Revision == reached
+            && !plan.Contains(last)
+            && (archive.CanRead(last) || plan[0].Time < last.Time);
+        ArchiveFile? lost = isLastSkipped
+            ? last
+            : catalog.Missing.FirstOrDefault(file =>
+                file.After is null && file.Revision == reached && plan.All(used => used.Time < file.Time)
+            );
         if (lost is not null && !point.KeysOnly)
         {
             Doubt(
@@ -226,8 +244,16 @@ internal sealed class ArchiveRestore(BackupArchive archive, RestorePoint point, 
         );
     }
 
-    private void Doubt(string what) =>
-        _warnings.Add(point.AllowsInexact ? what : throw new BackupException(BackupError.InDoubt, what));
+    /// <summary>Fails the restore, or only warns if the caller allows an inexact result.</summary>
+    private void Doubt(string what)
+    {
+        if (!point.AllowsInexact)
+        {
+            throw new BackupException(BackupError.InDoubt, what);
+        }
+
+        _warnings.Add(what);
+    }
 
     private T Read<T>(ArchiveFile file, Func<SnapshotFileReader, T> read)
     {

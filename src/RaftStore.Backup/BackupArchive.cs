@@ -10,6 +10,8 @@ namespace RaftStore.Backup;
 /// cluster id.
 /// </summary>
 /// <remarks>
+/// The target is the directory or the S3 prefix. A file whose <see cref="ArchiveFile.After"/> is null is a full backup;
+/// any other is a change file.
 /// Full backups and change files both use the checksummed snapshot format, and can be encrypted. Every method blocks,
 /// and reports failures as <see cref="BackupException"/>. Each <c>progress</c> callback receives the number of bytes
 /// processed since its previous call, and may block. Not thread-safe.
@@ -32,8 +34,8 @@ public sealed class BackupArchive : IDisposable
     private readonly BackupTarget _target;
     private readonly BackupKeys? _keys;
 
-    // If true, the target also shows deleted files. The cluster may have given those up, or pruned them, but they can
-    // be restored.
+    // If true, the target also shows deleted files. The manifest may count them as lost or pruned, but they can be
+    // restored.
     private readonly bool _showsDeleted;
 
     /// <summary>Validates the arguments and reads the key file. Does not access the backup directory or S3.</summary>
@@ -126,7 +128,7 @@ public sealed class BackupArchive : IDisposable
 
     /// <summary>The clusters that have a folder in the target.</summary>
     public IReadOnlyList<ClusterId> ListClusters() =>
-        Use(() =>
+        TranslateIoErrors(() =>
             _target.ListFolders().Order(StringComparer.Ordinal).Select(ParseCluster).OfType<ClusterId>().ToList()
         );
 
@@ -171,7 +173,7 @@ public sealed class BackupArchive : IDisposable
 
     /// <summary>The cluster's manifest; null if it is missing or damaged.</summary>
     public BackupManifest? ReadManifest(ClusterId cluster) =>
-        Use(() =>
+        TranslateIoErrors(() =>
         {
             try
             {
@@ -187,7 +189,7 @@ public sealed class BackupArchive : IDisposable
 
     /// <summary>Replaces the cluster's manifest, and reads it back.</summary>
     public void Publish(BackupManifest manifest) =>
-        Use(() =>
+        TranslateIoErrors(() =>
         {
             _target.Write(manifest.Path, sink => sink(manifest.Encode()));
 
@@ -211,7 +213,7 @@ public sealed class BackupArchive : IDisposable
         Action<IBufferWriter<byte>> write,
         Action<int> progress
     ) =>
-        Use(() =>
+        TranslateIoErrors(() =>
         {
             try
             {
@@ -222,9 +224,12 @@ public sealed class BackupArchive : IDisposable
                 Read(file, reader =>
                 {
                     ReadToEnd(reader, progress);
-                    return reader.Metadata.LastIncluded == metadata.LastIncluded
-                        ? 0
-                        : throw new FormatException("It is not the file that was written.");
+                    if (reader.Metadata.LastIncluded != metadata.LastIncluded)
+                    {
+                        throw new FormatException("It is not the file that was written.");
+                    }
+
+                    return 0;
                 });
             }
             catch (BackupException failure)
@@ -264,9 +269,10 @@ public sealed class BackupArchive : IDisposable
     /// <param name="pruned">The result of that method, which must have been published.</param>
     /// <param name="afterEach">Called after each deletion.</param>
     public void DeletePruned(BackupManifest before, BackupManifest pruned, Action afterEach) =>
-        Use(() =>
+        TranslateIoErrors(() =>
         {
-            // A newer backup that is not verified may be one that another node is writing.
+            // The candidates are the backups of the earlier manifest, the lost backups that the new one has dropped,
+            // and old unverified backups. A newer unverified backup may be one that another node is writing.
             ArchiveFile? oldest = pruned.Backups.FirstOrDefault(backup => backup.Revision >= pruned.FirstRevision);
             IEnumerable<ArchiveFile> backups = ListBackups(pruned.Cluster)
                 .Where(backup =>
@@ -280,7 +286,7 @@ public sealed class BackupArchive : IDisposable
             // earlier, because some servers count them against a page. Then look for any that an interrupted run has
             // left.
             IEnumerable<ArchiveFile> changes = Changes(pruned.Cluster, before.FirstRevision, pruned.FirstRevision)
-                .Concat(Changes(pruned.Cluster, 0, before.FirstRevision));
+                .Concat(Changes(pruned.Cluster, from: 0, to: before.FirstRevision));
             foreach (ArchiveFile file in backups.Concat(changes).Where(file => !pruned.Keeps(file)))
             {
                 if (file.After is null)
@@ -349,7 +355,7 @@ public sealed class BackupArchive : IDisposable
     /// The change files that end at or after one revision and before another, in no particular order.
     /// </summary>
     internal List<ArchiveFile> ListChanges(ClusterId cluster, long from, long to) =>
-        Use(() => Changes(cluster, from, to).ToList());
+        TranslateIoErrors(() => Changes(cluster, from, to).ToList());
 
     /// <summary>
     /// Reads a whole file and checks its checksums. Unlike <see cref="Verify"/>, does not load a backup's leases into
@@ -360,7 +366,7 @@ public sealed class BackupArchive : IDisposable
         {
             string? previous = file.After is null ? null : OpenChanges(file, reader, progress).Previous;
             ReadToEnd(reader, progress);
-            return ArchiveFile.Parse(file.Cluster, previous ?? "", 0);
+            return ArchiveFile.Parse(file.Cluster, previous ?? "", bytes: 0);
         });
 
     private static void ReadToEnd(SnapshotFileReader reader, Action<int> progress)
@@ -371,7 +377,11 @@ public sealed class BackupArchive : IDisposable
         }
     }
 
-    private static T Use<T>(Func<T> action)
+    /// <summary>
+    /// Runs an action, and reports its I/O errors as <see cref="BackupError.Unavailable"/>. An action without a result
+    /// returns 0, as it does for <see cref="Read{T}"/>.
+    /// </summary>
+    private static T TranslateIoErrors<T>(Func<T> action)
     {
         try
         {
@@ -414,18 +424,23 @@ public sealed class BackupArchive : IDisposable
     }
 
     private BackupCatalog List(ClusterId cluster, BackupManifest? known) =>
-        Use(() =>
+        TranslateIoErrors(() =>
         {
             DeleteFailed();
             BackupManifest? found = ReadManifest(cluster);
-            BackupManifest named = known is null ? found ?? new(cluster) : found?.Merge(known) ?? known;
+            BackupManifest named = found ?? known ?? new(cluster);
+            if (found is not null && known is not null)
+            {
+                named = found.Merge(known);
+            }
+
             HashSet<ArchiveFile> missing = [];
             IEnumerable<ArchiveFile> listed = ListBackups(cluster)
                 .Select(file => file with { IsVerified = file.IsVerified || named.Keeps(file) });
             SortedSet<ArchiveFile> backups = new(listed, ArchiveFile.ByName);
             foreach (ArchiveFile backup in named.Backups)
             {
-                Find(backup with { IsVerified = true }, backups, missing);
+                AddIfExists(backup with { IsVerified = true }, backups, missing);
             }
 
             long from = FirstRevisionToList(named, backups, isKnown: known is not null);
@@ -435,7 +450,7 @@ public sealed class BackupArchive : IDisposable
             );
             if (named.Last?.Revision >= from)
             {
-                Find(named.Last, changes, missing);
+                AddIfExists(named.Last, changes, missing);
             }
 
             FollowLinks(changes, missing, Math.Max(from, backups.Min?.Revision ?? 0));
@@ -474,11 +489,12 @@ public sealed class BackupArchive : IDisposable
         for (Stack<ArchiveFile> pending = new(changes); pending.TryPop(out ArchiveFile? file); )
         {
             if (
+                // There is a gap before this file if no other file ends where it starts.
                 file.After > from
                 && !ends.Contains(file.After.Value)
-                && ArchiveFile.Parse(file.Cluster, LinkOf(file) ?? "", 0) is { After: not null } previous
+                && ArchiveFile.Parse(file.Cluster, LinkOf(file) ?? "", bytes: 0) is { After: not null } previous
                 && previous.Revision >= from
-                && Find(previous, changes, missing)
+                && AddIfExists(previous, changes, missing)
             )
             {
                 pending.Push(previous);
@@ -503,7 +519,7 @@ public sealed class BackupArchive : IDisposable
     /// Asks the target for a file by its name, unless it is in one of the sets. Then adds it to one of them.
     /// </summary>
     /// <returns>True if the file was added to <paramref name="existing"/>.</returns>
-    private bool Find(ArchiveFile file, SortedSet<ArchiveFile> existing, HashSet<ArchiveFile> missing)
+    private bool AddIfExists(ArchiveFile file, SortedSet<ArchiveFile> existing, HashSet<ArchiveFile> missing)
     {
         if (existing.Contains(file) || missing.Contains(file))
         {
@@ -555,21 +571,30 @@ public sealed class BackupArchive : IDisposable
         ];
     }
 
+    /// <summary>
+    /// Opens and decrypts a file for a callback. Damage becomes <see cref="BackupError.Unreadable"/>.
+    /// </summary>
     internal T Read<T>(ArchiveFile file, Func<SnapshotFileReader, T> read) =>
-        Use(() =>
+        TranslateIoErrors(() =>
         {
             try
             {
-                using IReadableFile stored = KeyError(file) is not { } keyError
-                    ? new RetryingFile(_target, file.Path)
-                    : throw new BackupException(BackupError.Unreadable, $"{file.Path} {keyError}");
+                if (KeyError(file) is { } keyError)
+                {
+                    throw new BackupException(BackupError.Unreadable, $"{file.Path} {keyError}");
+                }
+
+                using RetryingFile stored = new(_target, file.Path);
                 using SnapshotFileReader reader = SnapshotFileReader.OpenBackup(
                     _keys?.Decrypt(stored, file.Path, file.KeyId!) ?? stored,
                     file.Path
                 );
-                return reader.Cluster == file.Cluster
-                    ? read(reader)
-                    : throw new FormatException($"It belongs to cluster {reader.Cluster}.");
+                if (reader.Cluster != file.Cluster)
+                {
+                    throw new FormatException($"It belongs to cluster {reader.Cluster}.");
+                }
+
+                return read(reader);
             }
             catch (BackupException missing) when (missing.Error == BackupError.NotFound)
             {

@@ -83,12 +83,15 @@ public sealed record BackupCatalog(
 
         // A node may have crashed before it added its backup to the manifest. Nobody audits that backup, so it counts
         // only until a newer one is added.
-        foreach (
-            ArchiveFile backup in intact.Backups.Where(backup =>
-                backup.IsVerified
-                && (Manifest?.Keeps(backup) != false || ArchiveFile.ByName.Compare(backup, Manifest.Backups.Max) > 0)
+        IEnumerable<ArchiveFile> usable = intact.Backups.Where(backup =>
+            backup.IsVerified
+            && (
+                Manifest is null
+                || Manifest.Keeps(backup)
+                || ArchiveFile.ByName.Compare(backup, Manifest.Backups.Max) > 0
             )
-        )
+        );
+        foreach (ArchiveFile backup in usable)
         {
             if (ranges.Count == 0 || backup.Revision > ranges[^1].LastRevision)
             {
@@ -124,7 +127,8 @@ public sealed record BackupCatalog(
         // A backup of the requested revision may have been taken long after that revision was written, when the users
         // had changed. So it is the last resort.
         List<ArchiveFile> plan = [.. starts.Where(backup => backup.Revision < point.Revision).TakeLast(1)];
-        foreach (ArchiveFile file in plan is [var start] ? Follow(start.Revision, Changes) : [])
+        IEnumerable<ArchiveFile> following = plan is [var start] ? Follow(start.Revision, Changes) : [];
+        foreach (ArchiveFile file in following)
         {
             if (plan[^1].Revision < point.Revision)
             {
@@ -132,10 +136,8 @@ public sealed record BackupCatalog(
             }
         }
 
-        if (
-            !(plan.LastOrDefault()?.Revision >= point.Revision)
-            && Array.Find(starts, backup => backup.Revision == point.Revision) is { } exact
-        )
+        bool fallsShort = plan.Count == 0 || plan[^1].Revision < point.Revision;
+        if (fallsShort && Array.Find(starts, backup => backup.Revision == point.Revision) is { } exact)
         {
             return [exact];
         }

@@ -6,8 +6,8 @@ using RaftStore.Contracts;
 namespace RaftStore.Backup;
 
 /// <summary>
-/// What a cluster has reported as restorable. It is read by name, so it shows the files that a listing leaves out and
-/// those that are gone.
+/// A cluster's record of what it has archived. The manifest is read by name, not found by a listing, so it reveals the
+/// files that a listing leaves out and those that are gone.
 /// </summary>
 /// <remarks>The file <c>CLUSTER/manifest</c> is text, and is replaced after each backup and each file of changes:
 /// <code>
@@ -57,7 +57,7 @@ public sealed record BackupManifest(ClusterId Cluster)
         init;
     }
 
-    /// <summary>The files that were found missing or damaged, and that the cluster has not made up for yet.</summary>
+    /// <summary>The files that were found missing or damaged, and that are not <see cref="Repaired"/> yet.</summary>
     public ImmutableSortedSet<ArchiveFile> Lost { get; init; } = None;
 
     /// <summary>
@@ -84,13 +84,8 @@ public sealed record BackupManifest(ClusterId Cluster)
             return this with { Backups = Backups.Add(file) };
         }
 
-        return Last?.Revision > file.Revision || LastIndex > index
-            ? this
-            : this with
-            {
-                Last = file,
-                LastIndex = index,
-            };
+        bool isOlderThanLast = Last?.Revision > file.Revision || LastIndex > index;
+        return isOlderThanLast ? this : this with { Last = file, LastIndex = index };
     }
 
     /// <summary>Takes back a file that was lost, and can be read again.</summary>
@@ -173,10 +168,9 @@ public sealed record BackupManifest(ClusterId Cluster)
 
         // Lost backups may come back, so their loss must not lead to deletions. They go only when the rules would drop
         // them anyway.
-        long first = Math.Max(
-            FirstRevision,
-            Backups.Count > retention.Last ? Math.Min(Backups[^retention.Last].Revision, verified.Revision) : 0
-        );
+        long oldestNeeded =
+            Backups.Count > retention.Last ? Math.Min(Backups[^retention.Last].Revision, verified.Revision) : 0;
+        long first = Math.Max(FirstRevision, oldestNeeded);
         IReadOnlyList<ArchiveFile> keptIfIntact = retention.Select(
             Backups.Union(Repaired.Where(file => file.After is null))
         );
@@ -226,7 +220,7 @@ public sealed record BackupManifest(ClusterId Cluster)
             };
 
         ImmutableSortedSet<ArchiveFile> Files(string kind) =>
-            None.Union(lines[kind].Select(name => ArchiveFile.Parse(cluster, name, 0)).OfType<ArchiveFile>());
+            None.Union(lines[kind].Select(name => ArchiveFile.Parse(cluster, name, bytes: 0)).OfType<ArchiveFile>());
     }
 
     internal byte[] Encode()

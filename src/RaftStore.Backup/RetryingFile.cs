@@ -1,6 +1,6 @@
 namespace RaftStore.Backup;
 
-/// <summary>A file of a target that tells a damaged file from a failing target.</summary>
+/// <summary>Reads a file in a backup target, and retries once to tell a damaged file from a failing target.</summary>
 /// <remarks>
 /// A disk or a server with checksums does not return wrong bytes, but fails the read: MinIO 2025-01-20 ends the
 /// response early. So a read that fails twice, while the target responds to other requests, throws
@@ -27,7 +27,7 @@ internal sealed class RetryingFile : IReadableFile
             }
             catch (Exception failure) when (MayBeDamage(failure))
             {
-                Judge(failure, attempt);
+                ThrowUnlessRetryable(failure, attempt);
             }
         }
     }
@@ -44,7 +44,7 @@ internal sealed class RetryingFile : IReadableFile
             }
             catch (Exception failure) when (MayBeDamage(failure))
             {
-                Judge(failure, attempt);
+                ThrowUnlessRetryable(failure, attempt);
             }
         }
     }
@@ -57,8 +57,8 @@ internal sealed class RetryingFile : IReadableFile
                 or IOException
                 or BackupException { Error: BackupError.Unavailable, InnerException: not OperationCanceledException };
 
-    /// <summary>Returns if the read should be tried again.</summary>
-    private void Judge(Exception failure, int attempt)
+    /// <summary>Throws if the whole target is failing, or if this was the second attempt.</summary>
+    private void ThrowUnlessRetryable(Exception failure, int attempt)
     {
         try
         {

@@ -118,14 +118,17 @@ public sealed class S3Target : BackupTarget
     public override IReadableFile Open(string path)
     {
         string key = _prefix + path;
-        string? version = _versionAt is null
-            ? null
-            : _versions.GetValueOrDefault(key)
-                ?? Versions(key).FirstOrDefault(found => found.Key == key)?.VersionId
-                ?? throw new BackupException(
-                    BackupError.NotFound,
-                    $"S3 bucket {_bucket}: {key} has no version from that time or earlier"
-                );
+        if (_versionAt is null)
+        {
+            return new S3Download(this, key, version: null);
+        }
+
+        string version = _versions.GetValueOrDefault(key)
+            ?? Versions(key).FirstOrDefault(found => found.Key == key)?.VersionId
+            ?? throw new BackupException(
+                BackupError.NotFound,
+                $"S3 bucket {_bucket}: {key} has no version from that time or earlier"
+            );
         return new S3Download(this, key, version);
     }
 
@@ -331,7 +334,10 @@ public sealed class S3Target : BackupTarget
         private readonly S3Target _target;
         private readonly GetObjectRequest _request;
         private readonly string? _etag;
+
+        /// <summary>The range of the object that was downloaded last; null after disposal.</summary>
         private byte[]? _window = ArrayPool<byte>.Shared.Rent(WindowBytes);
+
         private (long Start, int Count) _loaded;
 
         public S3Download(S3Target target, string key, string? version)
@@ -349,6 +355,8 @@ public sealed class S3Target : BackupTarget
                 // being replaced.
                 using GetObjectResponse first = Get(start: 0, FirstWindowBytes);
                 _etag = first.ETag;
+
+                // Content-Range is "bytes FIRST-LAST/TOTAL".
                 LengthBytes =
                     first.ContentRange?.Split('/') is [_, string total]
                     && long.TryParse(total, CultureInfo.InvariantCulture, out long bytes)
@@ -408,6 +416,7 @@ public sealed class S3Target : BackupTarget
 
         private void Load(GetObjectResponse response, long start, int count)
         {
+            // If the read fails, the window holds nothing valid.
             _loaded = default;
             _loaded = _target.Send(async token =>
             {

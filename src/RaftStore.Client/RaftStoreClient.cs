@@ -151,7 +151,7 @@ public sealed class RaftStoreClient : IRaftStoreClient
         string target = options is null
             ? KeyEncoding.Target(key.Span)
             : RequestTarget.Of(key.Span).Add(options).ToString();
-        ApiRequest request = Write(
+        ApiRequest request = WriteRequest(
             "put",
             HttpMethod.Put,
             target,
@@ -197,7 +197,7 @@ public sealed class RaftStoreClient : IRaftStoreClient
         }
 
         string target = RequestTarget.Of("/v1/increment", KeyRange.Only(key)).ToString();
-        ApiRequest request = Write(
+        ApiRequest request = WriteRequest(
                 "increment",
                 HttpMethod.Post,
                 target,
@@ -223,25 +223,26 @@ public sealed class RaftStoreClient : IRaftStoreClient
         KeyRange range,
         DeleteOptions? options = null,
         CancellationToken cancellationToken = default
-    ) =>
-        options?.Condition.Header is not null
-            ? throw new ArgumentException(
+    )
+    {
+        if (options?.Condition.Header is not null)
+        {
+            throw new ArgumentException(
                 "A range deletion cannot have a condition. Use a transaction.",
                 nameof(options)
-            )
-            : await SendDeleteAsync(
-                    RequestTarget.Of(range.ForDeletion(nameof(range))).ToString(),
-                    options,
-                    cancellationToken
-                )
-                .ConfigureAwait(false);
+            );
+        }
+
+        string target = RequestTarget.Of(range.ForDeletion(nameof(range))).ToString();
+        return await SendDeleteAsync(target, options, cancellationToken).ConfigureAwait(false);
+    }
 
     /// <inheritdoc/>
     public async Task<TxnResult> CommitAsync(TxnBuilder transaction, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(transaction);
         byte[] json = JsonSerializer.SerializeToUtf8Bytes(transaction.ToRequest(), ApiJson.Default.TransactionRequest);
-        ApiRequest request = Transact(json, transaction.IdempotencyKey, transaction.Fence) with
+        ApiRequest request = TxnRequest(json, transaction.IdempotencyKey, transaction.Fence) with
         {
             IsWrite = transaction.Writes,
         };
@@ -260,7 +261,7 @@ public sealed class RaftStoreClient : IRaftStoreClient
     )
     {
         ApiResponse response = await _runner
-            .RunAsync(Transact(json, idempotencyKey: null, fence: null), cancellationToken)
+            .RunAsync(TxnRequest(json, idempotencyKey: null, fence: null), cancellationToken)
             .ConfigureAwait(false);
         return (response.Read(ApiJson.Default.TransactionSummary).Succeeded, response.Body);
     }
@@ -302,14 +303,17 @@ public sealed class RaftStoreClient : IRaftStoreClient
         ApiRequest request = ApiRequest.Read(target.ToString(), "list", options.Consistency);
         ApiResponse response = await _runner.RunAsync(request, cancellationToken).ConfigureAwait(false);
         ListResponse page = response.Read(ApiJson.Default.ListResponse);
-        return page.More && string.IsNullOrEmpty(page.Cursor)
-            ? throw response.Malformed("it announces another page without a cursor")
-            : new ListPage
-            {
-                Revision = page.Revision,
-                Entries = [.. (page.Items ?? []).Select(StoreEntry.Of)],
-                Cursor = page.More ? page.Cursor : null,
-            };
+        if (page.More && string.IsNullOrEmpty(page.Cursor))
+        {
+            throw response.Malformed("it announces another page without a cursor");
+        }
+
+        return new ListPage
+        {
+            Revision = page.Revision,
+            Entries = [.. (page.Items ?? []).Select(StoreEntry.Of)],
+            Cursor = page.More ? page.Cursor : null,
+        };
     }
 
     /// <inheritdoc/>
@@ -351,6 +355,9 @@ public sealed class RaftStoreClient : IRaftStoreClient
     )
     {
         options ??= new WatchOptions();
+
+        // Without a start revision, the watch begins after the current one. This client's later writes wait until that
+        // revision is known, so the watch cannot miss them.
         Task<long>? present = options.FromRevision is null ? GetRevisionAsync(cancellationToken) : null;
         if (present is not null)
         {
@@ -381,12 +388,15 @@ public sealed class RaftStoreClient : IRaftStoreClient
             .Of(key.Span)
             .Add(options)
             .Add("at", _history.MomentOf(options.At, options.Revision));
-        return options.MaxStaleness is not null && options.Consistency != ReadConsistency.Stale
-            ? throw new ArgumentException("Only a stale read can have a limit on its staleness.", nameof(options))
-            : ApiRequest.Read(target.ToString(), "get", options.Consistency) with
-            {
-                Prefer = options.WithLastChange ? "author" : null,
-            };
+        if (options.MaxStaleness is not null && options.Consistency != ReadConsistency.Stale)
+        {
+            throw new ArgumentException("Only a stale read can have a limit on its staleness.", nameof(options));
+        }
+
+        return ApiRequest.Read(target.ToString(), "get", options.Consistency) with
+        {
+            Prefer = options.WithLastChange ? "author" : null,
+        };
     }
 
     private static StoreEntry? ToEntry(ByteSequence key, ReadOptions? options, ApiResponse response) =>
@@ -407,7 +417,7 @@ public sealed class RaftStoreClient : IRaftStoreClient
     private static bool IsFailedCondition(ApiRequest request, ApiResponse response) =>
         request.Condition is not null && response.Code == RaftStoreErrorCode.ConditionFailed;
 
-    private ApiRequest Write(
+    private ApiRequest WriteRequest(
         string operation,
         HttpMethod method,
         string target,
@@ -430,8 +440,8 @@ public sealed class RaftStoreClient : IRaftStoreClient
             Fence = fence ?? _context.Options.Fence,
         };
 
-    private ApiRequest Transact(ByteSequence json, string? idempotencyKey, Fence? fence) =>
-        Write("txn", HttpMethod.Post, "/v1/txn", json, WriteCondition.None, idempotencyKey, fence) with
+    private ApiRequest TxnRequest(ByteSequence json, string? idempotencyKey, Fence? fence) =>
+        WriteRequest("txn", HttpMethod.Post, "/v1/txn", json, WriteCondition.None, idempotencyKey, fence) with
         {
             ContentType = ApiRequest.Json,
         };
@@ -454,11 +464,11 @@ public sealed class RaftStoreClient : IRaftStoreClient
         CancellationToken cancellationToken
     )
     {
-        ApiRequest request = Write(
+        ApiRequest request = WriteRequest(
             "delete",
             HttpMethod.Delete,
             target,
-            default,
+            body: default,
             options?.Condition ?? default,
             options?.IdempotencyKey,
             options?.Fence

@@ -134,8 +134,11 @@ public static class RaftStoreClientExtensions
             .ConfigureAwait(false);
         return written.With(value);
 
-        ByteSequence Update(StoreEntry? old) =>
-            JsonSerializer.SerializeToUtf8Bytes(value = update(old is null ? default : old.As(type).Value), type);
+        ByteSequence Update(StoreEntry? old)
+        {
+            value = update(old is null ? default : old.As(type).Value);
+            return JsonSerializer.SerializeToUtf8Bytes(value, type);
+        }
     }
 
     /// <summary>

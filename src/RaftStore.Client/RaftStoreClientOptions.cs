@@ -258,9 +258,12 @@ public sealed class RaftStoreClientOptions
             new object?[] { User, Token ?? TokenFile, CredentialProvider }.Count(given => given is not null) <= 1,
             "Give one of User, Token and CredentialProvider."
         );
+
+        // Reading throws if the credentials or their files are invalid.
         _ = ReadCredentials();
         Require(
-            LastSeenCluster is null || HeaderValueValidator.IsVisibleAscii(LastSeenCluster.ClusterId ?? " "),
+            LastSeenCluster is null
+                || (LastSeenCluster.ClusterId is { } lastId && HeaderValueValidator.IsVisibleAscii(lastId)),
             "LastSeenCluster has an invalid id."
         );
         Require(
@@ -286,6 +289,8 @@ public sealed class RaftStoreClientOptions
             !hasFiles || Endpoints.All(endpoint => endpoint.Scheme == Uri.UriSchemeHttps),
             "CaFile and CertificateFile need https:// in Endpoints."
         );
+
+        // Reading throws if a TLS file is missing or invalid.
         _ = PemFiles.Read(this);
     }
 
@@ -335,7 +340,12 @@ public sealed class RaftStoreClientOptions
         try
         {
             string? secret = path is null ? null : File.ReadAllText(path).TrimEnd('\r', '\n');
-            return secret is "" ? throw new ArgumentException($"{name} '{path}' is empty.") : secret;
+            if (secret is "")
+            {
+                throw new ArgumentException($"{name} '{path}' is empty.");
+            }
+
+            return secret;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

@@ -12,6 +12,7 @@ namespace RaftStore.Configuration;
 /// </summary>
 internal sealed class ConfigurationCacheFile(string path, string prefix, RaftStoreClientOptions client)
 {
+    /// <summary>The hash in hex, and a newline.</summary>
     private const int HeaderBytes = (SHA256.HashSizeInBytes * 2) + 1;
 
     private readonly string _path = Path.GetFullPath(path);
@@ -32,11 +33,12 @@ internal sealed class ConfigurationCacheFile(string path, string prefix, RaftSto
     /// </exception>
     public void Save(LoadedConfiguration loaded)
     {
-        _isForeign &= loaded.Values.Count == 0;
-        if (_isForeign)
+        if (_isForeign && loaded.Values.Count == 0)
         {
             return;
         }
+
+        _isForeign = false;
 
         byte[] json = JsonSerializer.SerializeToUtf8Bytes(
             new(prefix, client.ClusterId, _endpoints, loaded),
@@ -111,13 +113,16 @@ internal sealed class ConfigurationCacheFile(string path, string prefix, RaftSto
         }
 
         _isForeign = content.Prefix != prefix || !IsOfThisCluster(content);
-        return !_isForeign
-            ? content.Loaded
-            : Unusable(
-                content.Prefix != prefix
-                    ? $"belongs to the prefix '{content.Prefix}'"
-                    : $"belongs to another cluster, at {string.Join(',', content.Endpoints)}"
-            );
+        if (!_isForeign)
+        {
+            return content.Loaded;
+        }
+
+        return Unusable(
+            content.Prefix != prefix
+                ? $"belongs to the prefix '{content.Prefix}'"
+                : $"belongs to another cluster, at {string.Join(',', content.Endpoints)}"
+        );
     }
 
     private static byte[] HeaderOf(ReadOnlySpan<byte> json) =>

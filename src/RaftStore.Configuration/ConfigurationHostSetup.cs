@@ -23,16 +23,17 @@ internal sealed class ConfigurationHostSetup : IObserver<DiagnosticListener>, IO
         DiagnosticListener.AllListeners.Subscribe(new ConfigurationHostSetup())
     );
 
+    /// <summary>Subscribes to the events of all hosts, once per process.</summary>
     public static void ListenForHosts() => _ = Subscription.Value;
 
     public static void AddTo(IServiceCollection services)
     {
         services.AddOptions().AddHostedService<LoggerAttachmentService>();
-        if (
-            services
-                .LastOrDefault(service => service.ServiceType == typeof(IOptionsFactory<>) && !service.IsKeyedService)
-                ?.ImplementationType == typeof(OptionsFactory<>)
-        )
+        ServiceDescriptor? factory = services.LastOrDefault(service =>
+            service.ServiceType == typeof(IOptionsFactory<>) && !service.IsKeyedService
+        );
+        // Replace the default factory, but keep a custom one.
+        if (factory?.ImplementationType == typeof(OptionsFactory<>))
         {
             services.AddTransient(typeof(IOptionsFactory<>), typeof(SingleRevisionOptionsFactory<>));
         }

@@ -25,8 +25,9 @@ internal sealed class ConfigurationMapper(string prefix, RaftStoreConfigurationO
         _parsed = validJson.ToDictionary(pair => pair.Key, pair => new ParsedJson(pair.Value));
 
     /// <summary>
-    /// Returns the values by path. Documents come first, then JSON sections in key order, then single keys; each
-    /// overrides the earlier ones.
+    /// Returns the values by path. A document is a JSON key that fills the root of the configuration; a JSON section
+    /// fills the section that its key names. Documents come first, then JSON sections in key order, then single keys;
+    /// each overrides the earlier ones.
     /// </summary>
     /// <param name="view">The keys.</param>
     /// <param name="isStrict">
@@ -74,7 +75,10 @@ internal sealed class ConfigurationMapper(string prefix, RaftStoreConfigurationO
 
     private string NameOf(StoreEntry entry) => entry.Key.ToString()[prefix.Length..];
 
-    /// <summary>A problem is logged once for each version of a key.</summary>
+    /// <summary>
+    /// True if the previous view lacked this version of the key. Each version is parsed, and its problems are logged,
+    /// only once.
+    /// </summary>
     private bool IsNew(StoreEntry entry) => _previous?.GetValueOrDefault(entry.Key) != entry;
 
     /// <summary>
@@ -92,12 +96,13 @@ internal sealed class ConfigurationMapper(string prefix, RaftStoreConfigurationO
                 {
                     ConfigurationLog.NotText(log, entry.Key.ToString());
                 }
+
+                continue;
             }
-            else if (
-                NameOf(entry).Replace('/', ':') is { Length: > 0 } path
-                && !winners.TryAdd(path, entry)
-                && IsNew(winners[path])
-            )
+
+            string path = NameOf(entry).Replace('/', ':');
+            bool isShadowed = path.Length > 0 && !winners.TryAdd(path, entry);
+            if (isShadowed && IsNew(winners[path]))
             {
                 ConfigurationLog.Shadowed(log, entry.Key.ToString(), winners[path].Key.ToString());
             }
@@ -145,7 +150,8 @@ internal sealed class ConfigurationMapper(string prefix, RaftStoreConfigurationO
         public ParsedJson(string text)
             : base(new JsonStreamConfigurationSource())
         {
-            using MemoryStream stream = new(Encoding.UTF8.GetBytes(Text = text));
+            Text = text;
+            using MemoryStream stream = new(Encoding.UTF8.GetBytes(text));
             Load(stream);
         }
 

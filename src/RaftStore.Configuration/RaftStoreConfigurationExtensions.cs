@@ -155,6 +155,7 @@ public static class RaftStoreConfigurationExtensions
             .. builder
                 .Sources.Where(source => source is not (RaftStoreConfigurationSource or StreamConfigurationSource))
                 .Select(source =>
+                    // A copy lacks ShouldDisposeConfiguration, so the temporary root leaves the chained one open.
                     source is ChainedConfigurationSource { Configuration: { } borrowed }
                         ? new ChainedConfigurationSource { Configuration = borrowed }
                         : source

@@ -7,9 +7,10 @@ using RaftStore.Client;
 namespace RaftStore.Configuration;
 
 /// <summary>
-/// Watches a prefix with three loops. The first follows the store. The second replaces all values at once, and then
-/// runs the reload callbacks. The third saves the last good copy. A loop that is behind skips to the newest revision.
-/// Published values are never modified, so readers need no lock.
+/// Provides the keys of a prefix as live configuration, with three loops. The first follows the store. The second
+/// replaces all values at once, and then runs the reload callbacks. The third saves the values to a cache file, the
+/// last good copy. A loop that is behind skips to the newest revision. Published values are never modified, so readers
+/// need no lock.
 /// </summary>
 [SuppressMessage(
     "Usage",
@@ -31,7 +32,10 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
     private readonly ConfigurationMapper _mapper;
     private readonly ILogger _log;
     private readonly CancellationTokenSource _disposed = new();
+
+    /// <summary>Completes when <see cref="Load"/> may return, or fails with the exception that it throws.</summary>
     private readonly TaskCompletionSource _loaded = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
     private readonly Channel<(StoreView View, ClusterPosition Cluster)> _unapplied = NewestOnly<(
         StoreView,
         ClusterPosition
@@ -52,7 +56,8 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
         _isOptional = options.Optional;
         _clientOptions = clientOptions;
         _file = options.LastGoodCopyPath is { } path ? new ConfigurationCacheFile(path, prefix, clientOptions) : null;
-        _log = (clientOptions.LoggerFactory ??= HostLog).CreateLogger(DeferredLogger.Category);
+        clientOptions.LoggerFactory ??= HostLog;
+        _log = clientOptions.LoggerFactory.CreateLogger(DeferredLogger.Category);
         _mapper = new ConfigurationMapper(prefix, options, _log);
     }
 
@@ -72,7 +77,11 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
     {
         lock (_publishing)
         {
-            Publish(new(new(_snapshot.Values, StringComparer.OrdinalIgnoreCase) { [key] = value }));
+            Dictionary<string, string?> values = new(_snapshot.Values, StringComparer.OrdinalIgnoreCase)
+            {
+                [key] = value,
+            };
+            Publish(new ConfigurationSnapshot(values));
         }
     }
 
@@ -209,7 +218,7 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
             return;
         }
 
-        // At startup, another cluster may replace the copy, but not with nothing.
+        // At startup, another cluster's values may replace the copy, unless that cluster has no keys below the prefix.
         if (
             view.Count == 0
             && copy is { Values.Count: > 0, Cluster: var old }

@@ -59,17 +59,16 @@ public sealed partial record Moment
         {
             moment = FromAge(age);
         }
+        else if (
+            Rfc3339().IsMatch(text)
+            && DateTimeOffset.TryParse(text.ToUpperInvariant(), CultureInfo.InvariantCulture, out DateTimeOffset time)
+        )
+        {
+            moment = FromTime(time);
+        }
         else
         {
-            moment =
-                Rfc3339().IsMatch(text)
-                && DateTimeOffset.TryParse(
-                    text.ToUpperInvariant(),
-                    CultureInfo.InvariantCulture,
-                    out DateTimeOffset time
-                )
-                    ? FromTime(time)
-                    : null;
+            moment = null;
         }
 
         return moment is not null;
@@ -83,10 +82,15 @@ public sealed partial record Moment
     /// Replaces an age by the time that it means now. An age beyond 1970 means 1970. Any other moment is returned as it
     /// is.
     /// </summary>
-    public Moment Fix(DateTimeOffset now) =>
-        Age is not { } age
-            ? this
-            : FromTime(age < now - DateTimeOffset.UnixEpoch ? now - age : DateTimeOffset.UnixEpoch);
+    public Moment Fix(DateTimeOffset now)
+    {
+        if (Age is not { } age)
+        {
+            return this;
+        }
+
+        return FromTime(age < now - DateTimeOffset.UnixEpoch ? now - age : DateTimeOffset.UnixEpoch);
+    }
 
     /// <summary>The text that <see cref="TryParse"/> reads.</summary>
     public override string ToString() =>
@@ -99,6 +103,7 @@ public sealed partial record Moment
         long totalMs = 0;
         foreach (string part in AgeParts().Match(text).Groups["part"].Captures.Select(capture => capture.Value))
         {
+            // ApiDuration has no unit for days, so parse them as hours, and multiply below.
             string duration = part.Replace('d', 'h');
             if (!ApiDuration.TryParse(duration, out long ms))
             {

@@ -9,9 +9,9 @@ using RaftStore.Client;
 namespace RaftStore.DataProtection;
 
 /// <summary>
-/// Stores each XML element under the key <c>PREFIX + FRIENDLY_NAME + "." + HASH</c>. The content hash distinguishes
-/// elements with the same name. Storing an element twice writes the same key, which matters because a duplicate element
-/// would break the whole key ring.
+/// Keeps the Data Protection key ring in RaftStore. Stores each XML element under the key
+/// <c>PREFIX + FRIENDLY_NAME + "." + HASH</c>. The content hash distinguishes elements with the same name. Storing an
+/// element twice writes the same key, which matters because a duplicate element would break the whole key ring.
 /// </summary>
 [SuppressMessage(
     "Usage",
@@ -56,6 +56,7 @@ internal sealed class RaftStoreXmlRepository(IRaftStoreClient client, string pre
         return await client.Locks.TryAcquireAsync($"{prefix}lock", wait, cancellationToken).ConfigureAwait(false);
     }
 
+    /// <summary>The keys directly below the prefix. Deeper keys, such as those of the lock, are not elements.</summary>
     private IEnumerable<StoreEntry> List() =>
         client
             .ListAsync(prefix)

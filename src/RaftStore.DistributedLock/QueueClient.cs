@@ -7,7 +7,9 @@ namespace RaftStore.DistributedLock;
 /// <summary>Joins the queues of semaphores and reader-writer locks (ADR 47). Thread-safe.</summary>
 /// <remarks>
 /// A caller takes a lock with a unique name below the queue's prefix. That lock's key is the caller's key in the queue,
-/// so one write joins the queue, and gives the caller a lease that the client renews, and a fence.
+/// so one write joins the queue, and gives the caller a lease that the client renews, and a fence. That lock is called
+/// the caller's claim. The caller is admitted, and so holds the semaphore or reader-writer lock, once few enough
+/// conflicting keys are ahead of its own; see <see cref="QueueRule"/>.
 /// </remarks>
 /// <param name="scheduler">Resumes the waiters. The simulator passes its own.</param>
 /// <param name="newId">Returns a name that no other caller has. The simulator passes its own.</param>
@@ -140,6 +142,7 @@ internal sealed class QueueClient(
                     txn = txn.IfAbsent(rule.Conflicts);
                 }
 
+                // The key's value overrides its position; see QueueRule.PositionOf.
                 ByteSequence value = writer is null ? "" : position.ToString(CultureInfo.InvariantCulture);
 
                 // The put is never cancelled, or it could arrive after the deletion that undoes it.
@@ -213,6 +216,7 @@ internal sealed class QueueClient(
         }
     }
 
+    /// <summary>Whether few enough keys were ahead of the caller when it joined, so that it need not wait.</summary>
     private async Task<bool> IsFreeAsync(QueueRule rule, string key, long position, CancellationToken caller)
     {
         try
@@ -224,7 +228,8 @@ internal sealed class QueueClient(
         }
         catch (RaftStoreException e) when (e.Code == RaftStoreErrorCode.Compacted)
         {
-            // The present keys tell the same, unless the caller's own is gone, as after a restore.
+            // That revision is compacted, so count the current keys instead. The count is valid only if the caller's
+            // own key still exists, which it may not after a restore.
             ListResult queue = await client.ListAsync(rule.Queue, caller).ConfigureAwait(false);
             return queue.Entries.Any(entry => entry.Key == key)
                 && queue.Entries.Count(entry => rule.IsAhead(entry, position)) < rule.Limit;
@@ -268,6 +273,7 @@ internal sealed class QueueClient(
         }
     }
 
+    /// <summary>Waits briefly for the deletion of the caller's key, and ignores its failure.</summary>
     private async Task LeaveAsync(Task cleanup) =>
         await cleanup.WaitAsync(LeaveTimeout, clock).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 }

@@ -3,8 +3,8 @@ using RaftStore.Client;
 namespace RaftStore.DistributedLock;
 
 /// <summary>
-/// Tells waiters when they are admitted. All waiters of a queue share one watch, so a release causes no request.
-/// Thread-safe.
+/// Watches the queues of semaphores and reader-writer locks, and tells waiters when they are admitted. All waiters of a
+/// queue share one watch, so a release causes no request. Thread-safe.
 /// </summary>
 /// <param name="scheduler">Resumes the waiters, so that their code cannot block a watch.</param>
 internal sealed class QueueWatcher(IRaftStoreClient client, TimeProvider clock, TaskScheduler scheduler)
@@ -35,7 +35,8 @@ internal sealed class QueueWatcher(IRaftStoreClient client, TimeProvider clock, 
         }
 
         Waiter waiter = new(rule, key, revision);
-        if (Add(rule.Queue, waiter, out QueueWatch watch))
+        bool isNewWatch = Add(rule.Queue, waiter, out QueueWatch watch);
+        if (isNewWatch)
         {
             _ = FollowAsync(rule.Queue, watch);
         }
@@ -60,7 +61,12 @@ internal sealed class QueueWatcher(IRaftStoreClient client, TimeProvider clock, 
         lock (_gate)
         {
             bool isNew = !_watches.ContainsKey(queue);
-            watch = isNew ? _watches[queue] = new QueueWatch() : _watches[queue];
+            if (isNew)
+            {
+                _watches[queue] = new QueueWatch();
+            }
+
+            watch = _watches[queue];
             if (watch.View is null || !TryResume(waiter, watch.View))
             {
                 watch.Waiters.Add(waiter);
@@ -122,6 +128,7 @@ internal sealed class QueueWatcher(IRaftStoreClient client, TimeProvider clock, 
         }
     }
 
+    /// <returns>False if the waiter has to keep waiting.</returns>
     private bool TryResume(Waiter waiter, StoreView view)
     {
         if (waiter.Decide(view) is not { } isAdmitted)

@@ -20,9 +20,12 @@ internal sealed class UpgradeableHandle : IDistributedLockUpgradeableHandle
         _upgrade = new($"The write lock '{name}'", (timeout, caller) =>
         {
             ObjectDisposedException.ThrowIf(_isDisposed, this);
-            return Interlocked.Exchange(ref _hasUpgrade, 1) == 0
-                ? UpgradeAsync(timeout, caller)
-                : throw new InvalidOperationException("This lock is already upgraded, or is being upgraded.");
+            if (Interlocked.Exchange(ref _hasUpgrade, 1) != 0)
+            {
+                throw new InvalidOperationException("This lock is already upgraded, or is being upgraded.");
+            }
+
+            return UpgradeAsync(timeout, caller);
         });
 
         async Task<UpgradeableHandle?> UpgradeAsync(TimeSpan timeout, CancellationToken caller)

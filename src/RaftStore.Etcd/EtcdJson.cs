@@ -116,13 +116,22 @@ internal static class EtcdJson
         }
     }
 
-    private static JsonPropertyInfo? FindField(JsonTypeInfo type, string name) =>
-        type.Properties.FirstOrDefault(known => known.Name == name)
-        ?? (
-            name is [>= 'a' and <= 'z', ..] && JsonNamingPolicy.SnakeCaseLower.ConvertName(name) is var snakeCase
-                ? type.Properties.FirstOrDefault(known => known.Name == snakeCase)
-                : null
-        );
+    private static JsonPropertyInfo? FindField(JsonTypeInfo type, string name)
+    {
+        if (type.Properties.FirstOrDefault(known => known.Name == name) is { } exact)
+        {
+            return exact;
+        }
+
+        // The only other spelling is lowerCamelCase.
+        if (name is not [>= 'a' and <= 'z', ..])
+        {
+            return null;
+        }
+
+        string snakeCase = JsonNamingPolicy.SnakeCaseLower.ConvertName(name);
+        return type.Properties.FirstOrDefault(known => known.Name == snakeCase);
+    }
 
     private static void LeaveOutDefaults(JsonTypeInfo type)
     {
@@ -157,7 +166,8 @@ internal static class EtcdJson
 
         public override void Write(Utf8JsonWriter writer, T value, JsonSerializerOptions options)
         {
-            Span<byte> digits = stackalloc byte[20];
+            const int MaxLength = 20; // of ulong.MaxValue, and of long.MinValue with its sign
+            Span<byte> digits = stackalloc byte[MaxLength];
             value.TryFormat(digits, out int length, default, CultureInfo.InvariantCulture);
             writer.WriteStringValue(digits[..length]);
         }

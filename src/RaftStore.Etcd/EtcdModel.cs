@@ -148,10 +148,13 @@ internal static class EtcdMarshaller<T>
         }
         else if (message is SnapshotResponse { Blob.IsEmpty: false } piece)
         {
-            // The same for a snapshot's bytes, which are field 3.
+            // The same for a snapshot's bytes. Write the field's tag and its length as a varint by hand, so that the
+            // bytes can follow without a copy.
+            const int BlobField = 3;
+            const int LengthDelimited = 2;
             ArrayBufferWriter<byte> head = new();
             EtcdModel.Instance.Serialize(head, piece with { Blob = default });
-            head.Write([(byte)((3 << 3) | 2)]);
+            head.Write([(byte)((BlobField << 3) | LengthDelimited)]);
             for (int rest = piece.Blob.Length; rest > 0; rest >>= 7)
             {
                 head.Write([(byte)((rest & 0x7F) | (rest > 0x7F ? 0x80 : 0))]);
@@ -171,7 +174,8 @@ internal static class EtcdMarshaller<T>
     }
 
     /// <summary>
-    /// Asks for long spans, because Kestrel's writer takes a lock for each call, and hands out only 4 KiB by default.
+    /// Copies the events to the target. It asks for long spans, because Kestrel's writer takes a lock for each call,
+    /// and hands out only 4 KiB by default.
     /// </summary>
     private static void WriteEvents(IBufferWriter<byte> target, List<byte[]> events, int leftBytes)
     {

@@ -137,12 +137,17 @@ public sealed record TxnRequest
 
         return parts;
 
+        // Reads a TxnRequest, in which each field is one part, or a RequestOp. The two nest in turns.
         void Count(ref ProtoReader.State reader, bool isOperation)
         {
-            for (int field; (field = reader.ReadFieldHeader()) > 0; )
+            const int SuccessField = 2;
+            const int FailureField = 3;
+            const int RequestTxnField = 4; // of a RequestOp
+            for (int field = reader.ReadFieldHeader(); field > 0; field = reader.ReadFieldHeader())
             {
                 parts += isOperation ? 0 : 1;
-                if (isOperation ? field == 4 : field is 2 or 3)
+                bool mayHoldParts = isOperation ? field == RequestTxnField : field is SuccessField or FailureField;
+                if (mayHoldParts)
                 {
                     SubItemToken nested = reader.StartSubItem();
                     Count(ref reader, !isOperation);

@@ -67,6 +67,7 @@ public sealed record KvLimits
     /// Maximum bytes for versions that are no longer live: <see cref="HistoryPercent"/> of the quota, rounded down.
     /// Above this limit, the oldest history is dropped.
     /// </summary>
+    /// <remarks>The quota is divided first, so that the product cannot overflow.</remarks>
     public long MaxHistoryBytes =>
         (EffectiveQuotaBytes / 100 * HistoryPercent) + (EffectiveQuotaBytes % 100 * HistoryPercent / 100);
 

@@ -177,6 +177,12 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
     private const int LeaseBytes = 16;
     private const int DeferredHeaderBytes = 8;
 
+    // The values of byte 2.
+    private const byte NoPayload = 0;
+    private const byte ItemPayload = 1;
+    private const byte DeferredPayload = 2;
+    private const byte QuotaPayload = 3;
+
     // The query is boxed to keep this struct small: results are copied often, and few have a deferred query.
     private readonly StrongBox<RangeQuery>? _deferred;
 
@@ -246,7 +252,13 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
     public KvResult LimitTo(int maxBytes) =>
         EncodedBytes <= maxBytes
             ? this
-            : new KvResult(KvStatus.ResultForgotten, Revision, Status == KvStatus.ComparisonFailed ? 1 : 0, 0, null)
+            : new KvResult(
+                KvStatus.ResultForgotten,
+                Revision,
+                Version: Status == KvStatus.ComparisonFailed ? 1 : 0,
+                Deleted: 0,
+                Previous: null
+            )
             {
                 Cost = Cost,
             };
@@ -321,7 +333,7 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
             source.Length < HeaderBytes
             || source[0] != Format
             || source[1] > (byte)KvStatus.Overflow
-            || source[2] > 3
+            || source[2] > QuotaPayload
             || source[3] > (LeaseFlag | CostFlag)
         )
         {
@@ -338,7 +350,7 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
                 return false;
             }
 
-            lease = new LeaseGrant(source.FieldAt(0), source.FieldAt(1));
+            lease = new LeaseGrant(Id: source.FieldAt(0), TtlMs: source.FieldAt(1));
             source = source[LeaseBytes..];
         }
 
@@ -349,7 +361,7 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
         }
 
         StoredItem? previous = null;
-        if (header[2] == 1)
+        if (header[2] == ItemPayload)
         {
             if (!TryReadItem(ref source, out StoredItem item))
             {
@@ -359,12 +371,9 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
             previous = item;
         }
 
-        RangeQuery? deferred = null;
-        PrefixQuota? quota = null;
-        if (
-            (header[2] == 2 && (deferred = ReadDeferred(ref source)) is null)
-            || (header[2] == 3 && (quota = PrefixQuota.Read(ref source)) is null)
-        )
+        RangeQuery? deferred = header[2] == DeferredPayload ? ReadDeferred(ref source) : null;
+        PrefixQuota? quota = header[2] == QuotaPayload ? PrefixQuota.Read(ref source) : null;
+        if ((header[2] == DeferredPayload && deferred is null) || (header[2] == QuotaPayload && quota is null))
         {
             return false;
         }
@@ -395,6 +404,7 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
         return true;
     }
 
+    /// <summary>Reads a deferred read and advances the source; null if it is malformed.</summary>
     private static RangeQuery? ReadDeferred(ref ReadOnlySpan<byte> source)
     {
         int length = source.Length < DeferredHeaderBytes ? 0 : BinaryPrimitives.ReadInt32LittleEndian(source[4..]);
@@ -456,15 +466,15 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
     {
         if (Quota is not null)
         {
-            return 3;
+            return QuotaPayload;
         }
 
         if (_deferred is not null)
         {
-            return 2;
+            return DeferredPayload;
         }
 
-        return Previous is not null ? (byte)1 : (byte)0;
+        return Previous is not null ? ItemPayload : NoPayload;
     }
 
     private static void WriteItem(Span<byte> target, StoredItem item)

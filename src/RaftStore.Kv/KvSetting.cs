@@ -43,11 +43,11 @@ public sealed record KvSetting(
     public static IReadOnlyList<KvSetting> All { get; } =
     [
         new(
-            1,
+            Id: 1,
             "quotaBytes",
             KvSettingUnit.Bytes,
-            16L << 10,
-            1L << 50,
+            Min: 16L << 10,
+            Max: 1L << 50,
             limits => limits.QuotaBytes,
             (limits, value) => limits with { QuotaBytes = value }
         )
@@ -55,38 +55,38 @@ public sealed record KvSetting(
             AllowsNone = true,
         },
         new(
-            2,
+            Id: 2,
             "keyBytesMax",
             KvSettingUnit.Bytes,
-            1,
-            HardLimits.MaxKeyBytes,
+            Min: 1,
+            Max: HardLimits.MaxKeyBytes,
             limits => limits.MaxKeyBytes,
             (limits, value) => limits with { MaxKeyBytes = (int)value }
         ),
         new(
-            3,
+            Id: 3,
             "valueBytesMax",
             KvSettingUnit.Bytes,
-            1,
-            HardLimits.MaxValueBytes,
+            Min: 1,
+            Max: HardLimits.MaxValueBytes,
             limits => limits.MaxValueBytes,
             (limits, value) => limits with { MaxValueBytes = (int)value }
         ),
         new(
-            4,
+            Id: 4,
             "requestCostMax",
             KvSettingUnit.Count,
-            1,
-            1_000_000_000,
+            Min: 1,
+            Max: 1_000_000_000,
             limits => limits.MaxRequestCost,
             (limits, value) => limits with { MaxRequestCost = (int)value }
         ),
         new(
-            5,
+            Id: 5,
             "historyAge",
             KvSettingUnit.Milliseconds,
-            0,
-            365L * 24 * 3_600_000,
+            Min: 0,
+            Max: 365L * 24 * 3_600_000,
             limits => limits.HistoryAgeMs,
             (limits, value) => limits with { HistoryAgeMs = value }
         )
@@ -94,47 +94,47 @@ public sealed record KvSetting(
             AllowsNone = true,
         },
         new(
-            6,
+            Id: 6,
             "historyPercent",
             KvSettingUnit.Percent,
-            0,
-            90,
+            Min: 0,
+            Max: 90,
             limits => limits.HistoryPercent,
             (limits, value) => limits with { HistoryPercent = (int)value }
         ),
         new(
-            7,
+            Id: 7,
             "historyRevisionsMin",
             KvSettingUnit.Count,
-            0,
-            1_000_000,
+            Min: 0,
+            Max: 1_000_000,
             limits => limits.MinHistoryRevisions,
             (limits, value) => limits with { MinHistoryRevisions = value }
         ),
         new(
-            8,
+            Id: 8,
             "readOnly",
             KvSettingUnit.Count,
-            0,
-            1,
+            Min: 0,
+            Max: 1,
             limits => limits.IsReadOnly ? 1 : 0,
             (limits, value) => limits with { IsReadOnly = value != 0 }
         ),
         new(
-            9,
+            Id: 9,
             "clientLeasesMax",
             KvSettingUnit.Count,
-            0,
-            10_000_000,
+            Min: 0,
+            Max: 10_000_000,
             limits => limits.MaxClientLeases,
             (limits, value) => limits with { MaxClientLeases = (int)value }
         ),
         new(
-            10,
+            Id: 10,
             "memoryQuotaBytes",
             KvSettingUnit.Bytes,
-            16L << 10,
-            1L << 50,
+            Min: 16L << 10,
+            Max: 1L << 50,
             limits => limits.MemoryQuotaBytes,
             (limits, value) => limits with { MemoryQuotaBytes = value }
         )
@@ -142,11 +142,11 @@ public sealed record KvSetting(
             IsAutomatic = true,
         },
         new(
-            11,
+            Id: 11,
             "reserved",
             KvSettingUnit.Bytes,
-            16L << 10,
-            1L << 50,
+            Min: 16L << 10,
+            Max: 1L << 50,
             limits => limits.Reserved,
             (limits, value) => limits with { Reserved = value }
         )

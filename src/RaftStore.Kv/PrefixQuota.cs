@@ -43,6 +43,8 @@ public sealed record PrefixQuota(
     /// </summary>
     public const int MaxPrefixBytes = 256;
 
+    private const int ReservedAt = 32;
+    private const int PrefixBytesAt = 48;
     private const int HeaderBytes = 52;
 
     /// <summary>
@@ -92,8 +94,12 @@ public sealed record PrefixQuota(
     /// <returns>Null if the bytes are not a quota.</returns>
     internal static PrefixQuota? Read(ref ReadOnlySpan<byte> source)
     {
-        long length =
-            source.Length < HeaderBytes ? long.MaxValue : BinaryPrimitives.ReadUInt32LittleEndian(source[48..]);
+        if (source.Length < HeaderBytes)
+        {
+            return null;
+        }
+
+        long length = BinaryPrimitives.ReadUInt32LittleEndian(source[PrefixBytesAt..]);
         if (length > Math.Min(MaxPrefixBytes, source.Length - HeaderBytes))
         {
             return null;
@@ -107,7 +113,7 @@ public sealed record PrefixQuota(
             UsedKeys: source.FieldAt(3)
         )
         {
-            Reserved = BinaryPrimitives.ReadUInt128LittleEndian(source[32..]),
+            Reserved = BinaryPrimitives.ReadUInt128LittleEndian(source[ReservedAt..]),
         };
         source = source[quota.EncodedBytes..];
         return quota.IsValid && quota.HasLimit ? quota : null;
@@ -117,8 +123,8 @@ public sealed record PrefixQuota(
     internal void Write(Span<byte> target)
     {
         target.WriteFields(MaxBytes, MaxKeys, UsedBytes, UsedKeys);
-        BinaryPrimitives.WriteUInt128LittleEndian(target[32..], Reserved);
-        BinaryPrimitives.WriteInt32LittleEndian(target[48..], Prefix.Length);
+        BinaryPrimitives.WriteUInt128LittleEndian(target[ReservedAt..], Reserved);
+        BinaryPrimitives.WriteInt32LittleEndian(target[PrefixBytesAt..], Prefix.Length);
         Prefix.Span.CopyTo(target[HeaderBytes..]);
     }
 

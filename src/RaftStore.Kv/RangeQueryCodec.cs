@@ -29,6 +29,9 @@ internal static class RangeQueryCodec
     private const byte CountOnlyFlag = 4;
     private const byte DescendingFlag = 8;
     private const int OrderShift = 4;
+    private const int StartBytesAt = 4;
+    private const int EndBytesAt = 8;
+    private const int LimitAt = 12;
     private const int NumbersAt = 16;
     private const int NumberCount = 5;
     private const int HeaderBytes = NumbersAt + (NumberCount * sizeof(long));
@@ -51,9 +54,9 @@ internal static class RangeQueryCodec
         command[0] = Kind;
         command[1] = Format;
         command[2] = (byte)flags;
-        BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(4), start.Length);
-        BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(8), end.Length);
-        BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(12), query.Limit);
+        BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(StartBytesAt), start.Length);
+        BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(EndBytesAt), end.Length);
+        BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(LimitAt), query.Limit);
         command
             .AsSpan(NumbersAt)
             .WriteFields(query.Revision, query.Created.Min, query.Created.Max, query.Modified.Min, query.Modified.Max);
@@ -71,9 +74,9 @@ internal static class RangeQueryCodec
             return $"a read of {bytes.Length} bytes has flags {bytes[2]} and condition {bytes[3]}";
         }
 
-        long startBytes = BinaryPrimitives.ReadUInt32LittleEndian(bytes[4..]);
-        long endBytes = BinaryPrimitives.ReadUInt32LittleEndian(bytes[8..]);
-        int limit = BinaryPrimitives.ReadInt32LittleEndian(bytes[12..]);
+        long startBytes = BinaryPrimitives.ReadUInt32LittleEndian(bytes[StartBytesAt..]);
+        long endBytes = BinaryPrimitives.ReadUInt32LittleEndian(bytes[EndBytesAt..]);
+        int limit = BinaryPrimitives.ReadInt32LittleEndian(bytes[LimitAt..]);
         bool hasEnd = (bytes[2] & HasEndFlag) != 0;
         int restBytes = bytes.Length - HeaderBytes;
         if (
@@ -102,17 +105,17 @@ internal static class RangeQueryCodec
         bool hasEnd = (bytes[2] & HasEndFlag) != 0;
         ReadOnlySpan<byte> numbers = bytes[NumbersAt..];
         ReadOnlyMemory<byte> bounds = bytes[HeaderBytes..].ToArray();
-        ReadOnlyMemory<byte> start = bounds[..BinaryPrimitives.ReadInt32LittleEndian(bytes[4..])];
+        ReadOnlyMemory<byte> start = bounds[..BinaryPrimitives.ReadInt32LittleEndian(bytes[StartBytesAt..])];
         query = new RangeQuery(hasEnd ? KvRange.Between(start, bounds[start.Length..]) : KvRange.From(start))
         {
             Revision = numbers.FieldAt(0),
-            Limit = BinaryPrimitives.ReadInt32LittleEndian(bytes[12..]),
+            Limit = BinaryPrimitives.ReadInt32LittleEndian(bytes[LimitAt..]),
             KeysOnly = (bytes[2] & KeysOnlyFlag) != 0,
             CountOnly = (bytes[2] & CountOnlyFlag) != 0,
             Order = (RangeSortOrder)(bytes[2] >> OrderShift),
             IsDescending = (bytes[2] & DescendingFlag) != 0,
-            Created = new RevisionBounds(numbers.FieldAt(1), numbers.FieldAt(2)),
-            Modified = new RevisionBounds(numbers.FieldAt(3), numbers.FieldAt(4)),
+            Created = new RevisionBounds(Min: numbers.FieldAt(1), Max: numbers.FieldAt(2)),
+            Modified = new RevisionBounds(Min: numbers.FieldAt(3), Max: numbers.FieldAt(4)),
         };
         return null;
     }

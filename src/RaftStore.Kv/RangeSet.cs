@@ -19,6 +19,8 @@ internal sealed class RangeSet
                 .OrderBy(range => range.Start, KeyOrder.Instance)
         )
         {
+            // Start a new part after a gap. Otherwise extend the last part, if this range ends later. A null end is
+            // unbounded.
             if (parts.Count == 0 || (parts[^1].End is { } end && next.Start.Span.SequenceCompareTo(end.Span) > 0))
             {
                 parts.Add(next);
@@ -64,6 +66,8 @@ internal sealed class RangeSet
     /// <summary>The parts of the set that lie within a range, in order.</summary>
     internal IEnumerable<KvRange> Within(KvRange range)
     {
+        // Begin with the part that may hold the range's start, and stop at one that starts at or after its end. Clip
+        // each part to the range.
         for (
             int i = Math.Max(0, CountUpTo(range.Start.Span) - 1);
             i < _parts.Length && !(range with { Start = _parts[i].Start }).IsEmpty;

@@ -14,7 +14,7 @@ public sealed class NodeClock(TimeProvider? time = null)
     public const double MaxFactor = 10;
 
     private readonly Lock _gate = new();
-    private ClockSpeedPeriod _segment = new(0, 0, 1);
+    private ClockSpeedPeriod _segment = new(FromSystemMs: 0, FromMs: 0, Factor: 1);
 
     /// <summary>The real machine's monotonic milliseconds.</summary>
     public static long SystemMs => MonotonicMs(TimeProvider.System);

@@ -16,6 +16,9 @@ internal sealed class MembershipRepair(IRaftStoreClient client, Keyspace keys, K
 
     private readonly object _gate = new();
     private readonly CancellationTokenSource _disposed = new();
+
+    // The newest table that this silo has seen. A restore gives the store a new cluster id, which is how it is
+    // detected.
     private volatile SeenTable? _seen;
 
     public void Start() => _ = Task.Run(WatchAsync);
@@ -121,17 +124,23 @@ internal sealed class MembershipRepair(IRaftStoreClient client, Keyspace keys, K
             StoreEntry? stored = restored.GetValueOrDefault(key);
 
             // An old row that this silo no longer has was cleaned up, and only dead silos are cleaned up.
-            SiloRow? latest = RowOf(seen.Entries.GetValueOrDefault(key))
-                ?? (stored!.ModRevision <= seen.Revision ? RowOf(stored)! with { Status = SiloStatus.Dead } : null);
-            if (
-                latest?.Status > (RowOf(stored)?.Status ?? SiloStatus.None)
-                && !(
-                    await IfUnchanged(key)
-                        .Put(key, latest!, RowJson.Default.SiloRow)
-                        .CommitAsync(cancellationToken)
-                        .ConfigureAwait(false)
-                ).Succeeded
-            )
+            SiloRow? latest = RowOf(seen.Entries.GetValueOrDefault(key));
+            if (latest is null && stored!.ModRevision <= seen.Revision)
+            {
+                latest = RowOf(stored)! with { Status = SiloStatus.Dead };
+            }
+
+            SiloStatus storedStatus = RowOf(stored)?.Status ?? SiloStatus.None;
+            if (latest is null || latest.Status <= storedStatus)
+            {
+                continue;
+            }
+
+            TxnResult written = await IfUnchanged(key)
+                .Put(key, latest, RowJson.Default.SiloRow)
+                .CommitAsync(cancellationToken)
+                .ConfigureAwait(false);
+            if (!written.Succeeded)
             {
                 return null;
             }

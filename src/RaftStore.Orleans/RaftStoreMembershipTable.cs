@@ -168,12 +168,16 @@ internal sealed class RaftStoreMembershipTable : IMembershipTable, IDisposable
 
     private ByteSequence HeartbeatKey(SiloAddress silo) => _heartbeats.Key(silo.ToParsableString());
 
-    private async Task<Dictionary<ByteSequence, StoreEntry>> ListAsync(CancellationToken cancellationToken) =>
-        _repair is not null
-            ? await _repair.ListAsync(cancellationToken).ForOrleans(_table.Prefix)
-            : (await _client.ListAsync(_table.All, cancellationToken).ForOrleans(_table.Prefix)).Entries.ToDictionary(
-                entry => entry.Key
-            );
+    private async Task<Dictionary<ByteSequence, StoreEntry>> ListAsync(CancellationToken cancellationToken)
+    {
+        if (_repair is not null)
+        {
+            return await _repair.ListAsync(cancellationToken).ForOrleans(_table.Prefix);
+        }
+
+        ListResult listing = await _client.ListAsync(_table.All, cancellationToken).ForOrleans(_table.Prefix);
+        return listing.Entries.ToDictionary(entry => entry.Key);
+    }
 
     private async Task<bool> WriteRowAsync(
         TxnBuilder conditions,

@@ -33,7 +33,7 @@ public static class RaftStoreOrleansExtensions
     )
     {
         ArgumentNullException.ThrowIfNull(builder);
-        builder.Services.Configure(configure ?? Keep).AddSingleton<IMembershipTable>(CreateMembershipTable);
+        builder.Services.Configure(configure ?? KeepDefaults).AddSingleton<IMembershipTable>(CreateMembershipTable);
         return builder;
     }
 
@@ -48,7 +48,7 @@ public static class RaftStoreOrleansExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         builder
-            .Services.Configure(configure ?? Keep)
+            .Services.Configure(configure ?? KeepDefaults)
             .AddSingleton<IGatewayListProvider>(services => new RaftStoreGatewayListProvider(
                 CreateMembershipTable(services),
                 services.GetRequiredService<IOptions<GatewayOptions>>().Value
@@ -67,7 +67,7 @@ public static class RaftStoreOrleansExtensions
         ArgumentNullException.ThrowIfNull(builder);
         builder
             .AddReminders()
-            .Services.Configure(configure ?? Keep)
+            .Services.Configure(configure ?? KeepDefaults)
             .AddSingleton<IReminderTable>(services =>
             {
                 RaftStoreReminderOptions options = services
@@ -106,11 +106,11 @@ public static class RaftStoreOrleansExtensions
             .PostConfigure<IServiceProvider>(
                 (options, services) => options.GrainStorageSerializer ??= DefaultSerializer(services, name)
             );
-        builder.Services.Configure(name, configure ?? Keep).AddGrainStorage(name, CreateGrainStorage);
+        builder.Services.Configure(name, configure ?? KeepDefaults).AddGrainStorage(name, CreateGrainStorage);
         return builder;
     }
 
-    private static void Keep(RaftStoreProviderOptions defaults) { }
+    private static void KeepDefaults(RaftStoreProviderOptions defaults) { }
 
     private static IGrainStorageSerializer DefaultSerializer(IServiceProvider services, string name)
     {

@@ -37,13 +37,16 @@ public abstract class RaftStoreProviderOptions
         IRaftStoreClient? client = ClientKey is null
             ? services.GetService<IRaftStoreClient>()
             : services.GetKeyedService<IRaftStoreClient>(ClientKey);
-        return client is not null
-            ? (client, new Keyspace(KeyPrefix))
-            : throw new OrleansConfigurationException(
+        if (client is null)
+        {
+            throw new OrleansConfigurationException(
                 ClientKey is null
                     ? $"{provider} needs an {nameof(IRaftStoreClient)}. Call AddRaftStoreClient, or set {nameof(ClientKey)}."
                     : $"{provider} needs an {nameof(IRaftStoreClient)} with the key '{ClientKey}'. Call AddKeyedRaftStoreClient."
             );
+        }
+
+        return (client, new Keyspace(KeyPrefix));
     }
 }
 

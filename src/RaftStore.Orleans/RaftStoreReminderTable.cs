@@ -32,6 +32,8 @@ internal sealed class RaftStoreReminderTable(IRaftStoreClient client, Keyspace k
     {
         ByteSequence from = KeysOf(begin).All.End;
         ByteSequence to = KeysOf(end).All.End;
+
+        // A range that wraps around the end of the hash ring is two ranges of keys.
         return ListAsync(
             begin < end
                 ? [KeyRange.Between(from, to)]
@@ -44,13 +46,10 @@ internal sealed class RaftStoreReminderTable(IRaftStoreClient client, Keyspace k
     public async Task<string?> UpsertRow(ReminderEntry entry, CancellationToken cancellationToken)
     {
         ByteSequence key = KeysOf(entry.GrainId).Key(entry.ReminderName);
-        return ETags.Of(
-            (
-                await client
-                    .PutAsync(key, ReminderRow.Of(entry), RowJson.Default.ReminderRow, cancellationToken)
-                    .ForOrleans(key)
-            ).Revision
-        );
+        PutResult put = await client
+            .PutAsync(key, ReminderRow.Of(entry), RowJson.Default.ReminderRow, cancellationToken)
+            .ForOrleans(key);
+        return ETags.Of(put.Revision);
     }
 
     public async Task<bool> RemoveRow(

@@ -16,8 +16,11 @@ namespace RaftStore.Server;
 /// Thread-safe.
 /// </summary>
 /// <remarks>A server handles no signals, forces no garbage collections, and never ends the process.</remarks>
-/// <example><code>await using var server = await RaftStoreServer.StartAsync(new() { DataDirectory = path
-/// });</code></example>
+/// <example>
+/// <code>
+/// await using var server = await RaftStoreServer.StartAsync(new() { DataDirectory = path });
+/// </code>
+/// </example>
 public sealed class RaftStoreServer : IAsyncDisposable
 {
     /// <summary>
@@ -122,8 +125,8 @@ public sealed class RaftStoreServer : IAsyncDisposable
                 options.ToSettings(),
                 loggers,
                 files,
-                null,
-                null,
+                tuning: null,
+                onFatal: null,
                 cancellationToken,
                 options.ConfigureWebHost
             );

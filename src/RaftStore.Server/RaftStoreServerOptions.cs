@@ -117,12 +117,15 @@ public sealed class RaftStoreServerOptions
             Set(name, value, $"Flags[\"{name}\"]");
         }
 
-        return Array.Find(["log-format", "otlp-endpoint"], flags.Has) is { } processWide
-            ? throw flags.Invalid(
+        if (Array.Find(["log-format", "otlp-endpoint"], flags.Has) is { } processWide)
+        {
+            throw flags.Invalid(
                 processWide,
                 "has no effect on an embedded server: configure logs and traces in your program. See docs/monitoring.md."
-            )
-            : SettingsLoader.Load(flags);
+            );
+        }
+
+        return SettingsLoader.Load(flags);
 
         void Set(string name, string? value, string source)
         {

@@ -118,14 +118,14 @@ public sealed class DataDirectory : IDisposable
             {
                 throw new DataDirectoryException(
                     path,
-                    -1,
+                    offsetBytes: -1,
                     $"{(file == path ? "it" : file)} is a file, not a directory"
                 );
             }
 
             throw new DataDirectoryException(
                 path,
-                -1,
+                offsetBytes: -1,
                 $"{failure.Message}. Mount its volume, or choose a directory that this user can read and write"
             )
             {
@@ -186,7 +186,7 @@ public sealed class DataDirectory : IDisposable
                 IsReplacedByCopy = IsOwnIdentityAtPath,
             };
 
-            // The guard keeps the files that were opened through it.
+            // The guard protects only files that were opened through it, so open the identity once.
             _guard.Open(DurableFiles.Combine(Path, IdentityFile.Name), FileOpenMode.Read).Dispose();
         }
 
@@ -196,7 +196,7 @@ public sealed class DataDirectory : IDisposable
     /// <summary>
     /// Reads which keys other than the current one are still on the disk, also in the archives of a recovery.
     /// <see cref="DataKeyId.None"/> stands for plaintext. Any thread may call this while the node runs. A key that is
-    /// left out stays out after a power cut, so the operator may drop it.
+    /// not returned cannot reappear after a power cut, so the operator may drop it.
     /// </summary>
     /// <exception cref="StorageIoException">The directory cannot be read.</exception>
     public DataKeyId[] FindOldKeys()
@@ -222,10 +222,10 @@ public sealed class DataDirectory : IDisposable
             }
         }
 
-        // A file that has vanished is written again, with its old key.
+        // The listing may have missed a vanished file, which the guard writes again with its old key.
         if (_guard is not null && (!_guard.Check() || !ReferenceEquals(repaired, _guard.LastRepaired)))
         {
-            throw new StorageIoException("list", Path, -1, Errno.NoEntry, "files have vanished meanwhile");
+            throw new StorageIoException("list", Path, offsetBytes: -1, Errno.NoEntry, "files have vanished meanwhile");
         }
 
         // The log syncs its own directory after it has deleted a segment.
@@ -292,6 +292,7 @@ public sealed class DataDirectory : IDisposable
     {
         if (identity.State == BootstrapPhase.Formed && Identity?.State != BootstrapPhase.Formed)
         {
+            // Write an identity first, because Open refuses a directory that has a log but no identity.
             if (Identity is null)
             {
                 DurableFiles.Replace(
@@ -333,12 +334,13 @@ public sealed class DataDirectory : IDisposable
                 ? known
                 : throw new DataDirectoryException(
                     path,
-                    0,
+                    offsetBytes: 0,
                     "the file should hold sixteen hexadecimal digits: it was damaged or edited. This node has not joined yet, so delete the directory "
                         + "and start it again"
                 );
         }
 
+        // 0 is reserved for initial members.
         ulong generated = Math.Max(1, generate());
         DurableFiles.Replace(
             _files,
@@ -389,7 +391,7 @@ public sealed class DataDirectory : IDisposable
         IDisposable held = files.TryLock(DurableFiles.Combine(path, LockName))
             ?? throw new DataDirectoryException(
                 path,
-                -1,
+                offsetBytes: -1,
                 "another process is using this data directory. Stop it, or give this node its own directory (--data)"
             );
         try
@@ -425,10 +427,13 @@ public sealed class DataDirectory : IDisposable
 
     // Erase renames identity.json to "erasing". Verify the checksum, in case another program created a file named
     // "erasing".
-    private static bool IsErasing(IFileSystem files, string path) =>
-        DurableFiles.Combine(path, ErasingName) is var marker
-        && files.FileExists(marker)
-        && IdentityFile.Decode(marker, DurableFiles.ReadAll(files, marker, IdentityFile.MaxLengthBytes)) is not null;
+    private static bool IsErasing(IFileSystem files, string path)
+    {
+        string marker = DurableFiles.Combine(path, ErasingName);
+        return files.FileExists(marker)
+            && IdentityFile.Decode(marker, DurableFiles.ReadAll(files, marker, IdentityFile.MaxLengthBytes))
+                is not null;
+    }
 
     private static void FinishErasing(IFileSystem files, string path)
     {
@@ -519,7 +524,7 @@ public sealed class DataDirectory : IDisposable
         {
             throw new DataDirectoryException(
                 path,
-                -1,
+                offsetBytes: -1,
                 $"not a node's directory (it holds {foreign}): choose another, or an empty one"
             );
         }

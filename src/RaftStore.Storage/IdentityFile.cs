@@ -42,6 +42,8 @@ internal static class IdentityFile
             state,
             [.. members.Voters.Select(ToRecord)]
         );
+
+        // Only a node that joined an existing cluster has an instance.
         if (identity.Instance != 0)
         {
             record = record with
@@ -80,7 +82,7 @@ internal static class IdentityFile
         {
             throw new DataDirectoryException(
                 path,
-                -1,
+                offsetBytes: -1,
                 $"its checksum is correct, but it is not a node's identity ({failure.Message})"
             );
         }
@@ -96,7 +98,7 @@ internal static class IdentityFile
 
         throw new DataDirectoryException(
             path,
-            -1,
+            offsetBytes: -1,
             "the file is damaged: restore it, or start with an empty directory and a new name"
         );
     }
@@ -140,7 +142,7 @@ internal static class IdentityFile
         {
             throw new DataDirectoryException(
                 path,
-                -1,
+                offsetBytes: -1,
                 $"the directory has format {format}, but this version reads only format {Format}. Start the version of RaftStore that wrote it, or a "
                     + $"newer one"
             );

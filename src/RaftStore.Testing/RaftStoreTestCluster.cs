@@ -24,6 +24,8 @@ public sealed class RaftStoreTestCluster : IAsyncDisposable
     private static readonly TimeSpan Deadline = TimeSpan.FromMinutes(1);
 
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(10);
+
+    /// <summary>The flags that the test cluster sets itself, and that a test may not set.</summary>
     private static readonly string[] OwnFlags =
     [
         "name",
@@ -42,6 +44,8 @@ public sealed class RaftStoreTestCluster : IAsyncDisposable
     private readonly CancellationTokenSource _disposed = new();
     private readonly List<ReservedPort> _ports = [];
     private readonly List<RaftStoreClient> _clients = []; // under _gate
+
+    /// <summary>Each partition is given by the nodes on one of its sides.</summary>
     private readonly List<RaftStoreTestNode[]> _partitions = []; // under _gate
     private readonly bool _hasUsers;
     private readonly bool _requiresCertificates;
@@ -143,9 +147,11 @@ public sealed class RaftStoreTestCluster : IAsyncDisposable
                     cancellationToken
                 )
                 .ConfigureAwait(false);
-            await (
-                options.UseAuthentication ? cluster.EnableAuthenticationAsync(cancellationToken) : Task.CompletedTask
-            ).ConfigureAwait(false);
+            if (options.UseAuthentication)
+            {
+                await cluster.EnableAuthenticationAsync(cancellationToken).ConfigureAwait(false);
+            }
+
             return cluster;
         }
         catch
@@ -238,8 +244,14 @@ public sealed class RaftStoreTestCluster : IAsyncDisposable
                 "The cluster elected no leader",
                 async deadline =>
                 {
-                    while ((leader = await FindLeaderAsync().WaitAsync(deadline).ConfigureAwait(false)) is null)
+                    while (true)
                     {
+                        leader = await FindLeaderAsync().WaitAsync(deadline).ConfigureAwait(false);
+                        if (leader is not null)
+                        {
+                            return;
+                        }
+
                         ThrowIfDisposed();
                         await Task.Delay(PollInterval, deadline).ConfigureAwait(false);
                     }

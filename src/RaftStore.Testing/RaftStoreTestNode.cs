@@ -118,7 +118,7 @@ public sealed class RaftStoreTestNode
     /// <exception cref="InvalidOperationException">The node is down.</exception>
     public void Freeze()
     {
-        _ = Running;
+        _ = Running; // Throws if the node is down.
         _link.Cut();
         _cluster.ApplyFaults();
     }
@@ -204,7 +204,9 @@ public sealed class RaftStoreTestNode
     /// <summary>Drops all messages to and from these nodes, and no others.</summary>
     internal void Drop(string[] peers) =>
         _instance?.Host.Faults!.Change(_ =>
-            FaultPlan.None.With(new(peers, peers, new LinkFault(Drops: true, 0), null, null))
+            FaultPlan.None.With(
+                new(peers, peers, new LinkFault(Drops: true, DelayMs: 0), LogStallMs: null, TickFactor: null)
+            )
         );
 
     /// <summary>True if a majority has just confirmed that this node leads.</summary>
@@ -220,7 +222,7 @@ public sealed class RaftStoreTestNode
                 == RefusalReason.None
             && Leads();
 
-        bool Leads() => IsRunning && !IsFrozen && replica.Status is var status && status.Leader == status.Id;
+        bool Leads() => IsRunning && !IsFrozen && replica.Status is { } status && status.Leader == status.Id;
     }
 
     /// <summary>

@@ -6,7 +6,7 @@ using RaftStore.Verification.Search;
 
 namespace RaftStore.Verification;
 
-/// <summary>Runs the linearizability check on one history.</summary>
+/// <summary>Runs the check that <see cref="LinearizabilityChecker"/> describes on one history.</summary>
 internal sealed class HistoryCheck
 {
     private readonly IReadOnlyList<Operation> _history;
@@ -34,7 +34,7 @@ internal sealed class HistoryCheck
         _ranges = new RangeChecker(history, _keys, _revisions);
     }
 
-    private bool IsFull => _violations.Count >= _options.MaxViolations;
+    private bool HasEnoughViolations => _violations.Count >= _options.MaxViolations;
 
     public CheckResult Run()
     {
@@ -43,6 +43,8 @@ internal sealed class HistoryCheck
             Report(contradiction.Piece[^1].Key, contradiction);
         }
 
+        // The order matters: all writes are added before any observed value is recorded, and all observations are
+        // recorded before the checks below use them.
         _ranges.AddDeletions();
         foreach (KeyObservations facts in _keys.Values)
         {
@@ -169,7 +171,7 @@ internal sealed class HistoryCheck
         _pruned += problem.Pruned;
         if (problem.ShowsTheFuture)
         {
-            ReportMinimal(facts, null);
+            ReportMinimal(facts, disagreement: null);
             return;
         }
 
@@ -182,7 +184,7 @@ internal sealed class HistoryCheck
         }
         else if (end == SearchOutcome.None)
         {
-            ReportMinimal(facts, null);
+            ReportMinimal(facts, disagreement: null);
         }
     }
 
@@ -192,7 +194,7 @@ internal sealed class HistoryCheck
     /// </param>
     private void ReportMinimal(KeyObservations facts, string? disagreement)
     {
-        if (IsFull)
+        if (HasEnoughViolations)
         {
             return;
         }
@@ -226,7 +228,7 @@ internal sealed class HistoryCheck
 
     private void Report(string key, HistoryContradiction contradiction)
     {
-        if (IsFull)
+        if (HasEnoughViolations)
         {
             return;
         }

@@ -6,15 +6,21 @@ using RaftStore.Verification.Search;
 namespace RaftStore.Verification;
 
 /// <summary>Shrinks a failing history of one key as far as possible, so that people can see what is wrong.</summary>
-/// <remarks> A removed operation is treated as having an unknown outcome. A read that was removed from the history is
-/// ignored. A write that was removed may have taken effect at any time after it was sent, or never. Removing operations
-/// never makes a linearizable history non-linearizable. If the shrunken history (called a piece) is not linearizable,
-/// neither is the whole history. Shrinking has three steps. The first two shrinking steps cut operations from the end
-/// and from the start of the history, as long as the history still fails the check. The third shrinking step tries to
-/// remove ever smaller groups of operations, down to single operations.
+/// <remarks>
+/// <para>
+/// A removed operation is treated as having an unknown outcome: a read is ignored, and a write may have taken effect at
+/// any time after it was sent, or never. So removing operations never makes a linearizable history non-linearizable. If
+/// the shrunken history (called a piece) is not linearizable, neither is the whole history.
+/// </para>
+/// <para>
+/// Shrinking first cuts operations from the end and from the start, by binary search. Then it tries to remove ever
+/// smaller groups of operations, down to single ones. Each step keeps a history that still fails the check.
+/// </para>
 /// </remarks>
 internal sealed class Shrinker(string key, CheckOptions options)
 {
+    private const int MaxListedCandidates = 4;
+
     private readonly Stopwatch _clock = Stopwatch.StartNew();
 
     private bool IsTimeUp => _clock.Elapsed > options.ShrinkTimeout;
@@ -24,8 +30,8 @@ internal sealed class Shrinker(string key, CheckOptions options)
     public Violation Shrink(IReadOnlyList<KeyEvent> events)
     {
         KeyEvent[] byEnd = [.. events.OrderBy(entry => entry.To)];
-        KeyEvent[] kept = Keep(byEnd, EarliestEnd);
-        kept = Keep(kept, LatestBeginning);
+        KeyEvent[] kept = RunStep(byEnd, CutEnd);
+        kept = RunStep(kept, CutStart);
         kept = WithoutFloors(kept, byEnd);
         (kept, bool isShortest) = WithoutGroups(kept, byEnd);
         return Describe(kept, byEnd, isShortest);
@@ -35,17 +41,17 @@ internal sealed class Shrinker(string key, CheckOptions options)
     /// Runs one shrinking step, unless shrinking is off. The history that a step returns must still be
     /// non-linearizable.
     /// </summary>
-    private KeyEvent[] Keep(KeyEvent[] events, Func<KeyEvent[], KeyEvent[]> step) =>
+    private KeyEvent[] RunStep(KeyEvent[] events, Func<KeyEvent[], KeyEvent[]> step) =>
         options.ShrinkTimeout > TimeSpan.Zero ? step(events) : events;
 
-    private KeyEvent[] EarliestEnd(KeyEvent[] byEnd)
+    private KeyEvent[] CutEnd(KeyEvent[] byEnd)
     {
         int low = 0;
         int high = byEnd.Length - 1;
         while (low < high && !IsTimeUp)
         {
             int middle = low + ((high - low) / 2);
-            if (IsBad(UpTo(byEnd, byEnd[middle].To), []))
+            if (FailsCheck(UpTo(byEnd, byEnd[middle].To), []))
             {
                 high = middle;
             }
@@ -58,6 +64,7 @@ internal sealed class Shrinker(string key, CheckOptions options)
         return UpTo(byEnd, byEnd[high].To);
     }
 
+    /// <summary>The history as of a time. Operations that were still in progress get an unknown outcome.</summary>
     private static KeyEvent[] UpTo(KeyEvent[] byEnd, long time) =>
         [
             .. byEnd
@@ -66,14 +73,14 @@ internal sealed class Shrinker(string key, CheckOptions options)
                 .OfType<KeyEvent>(),
         ];
 
-    private KeyEvent[] LatestBeginning(KeyEvent[] byEnd)
+    private KeyEvent[] CutStart(KeyEvent[] byEnd)
     {
         int low = 0;
         int high = byEnd.Length;
         while (high - low > 1 && !IsTimeUp)
         {
             int middle = low + ((high - low) / 2);
-            if (IsBad(byEnd[middle..], byEnd[..middle]))
+            if (FailsCheck(byEnd[middle..], byEnd[..middle]))
             {
                 low = middle;
             }
@@ -93,9 +100,10 @@ internal sealed class Shrinker(string key, CheckOptions options)
     private KeyEvent[] WithoutFloors(KeyEvent[] kept, KeyEvent[] all)
     {
         KeyEvent[] blank = [.. kept.Select(entry => entry with { Floor = RevisionLowerBound.None })];
-        return IsBad(blank, Others(all, blank)) ? blank : kept;
+        return FailsCheck(blank, Removed(all, blank)) ? blank : kept;
     }
 
+    /// <summary>Removes ever smaller groups of operations. <c>IsDone</c> is false if the time ran out first.</summary>
     private (KeyEvent[] Kept, bool IsDone) WithoutGroups(KeyEvent[] kept, KeyEvent[] all)
     {
         // Plain reads and writes are easier to understand, so the other operations are removed first.
@@ -108,7 +116,7 @@ internal sealed class Shrinker(string key, CheckOptions options)
         foreach (Func<KeyEvent, bool> isObscure in obscureKinds)
         {
             KeyEvent[] rest = [.. kept.Where(entry => !isObscure(entry))];
-            if (rest.Length > 0 && rest.Length < kept.Length && !IsTimeUp && IsBad(rest, Others(all, rest)))
+            if (rest.Length > 0 && rest.Length < kept.Length && !IsTimeUp && FailsCheck(rest, Removed(all, rest)))
             {
                 kept = rest;
             }
@@ -126,7 +134,7 @@ internal sealed class Shrinker(string key, CheckOptions options)
 
                 int to = Math.Min(kept.Length, from + size);
                 KeyEvent[] rest = [.. kept[..from], .. kept[to..]];
-                if (rest.Length > 0 && IsBad(rest, Others(all, rest)))
+                if (rest.Length > 0 && FailsCheck(rest, Removed(all, rest)))
                 {
                     kept = rest;
                     changed = true;
@@ -145,16 +153,16 @@ internal sealed class Shrinker(string key, CheckOptions options)
     }
 
     /// <summary>The operations that were removed from the history.</summary>
-    private static IEnumerable<KeyEvent> Others(KeyEvent[] all, KeyEvent[] kept)
+    private static IEnumerable<KeyEvent> Removed(KeyEvent[] all, KeyEvent[] kept)
     {
         HashSet<Operation> sources = new(kept.Select(entry => entry.Source), ReferenceEqualityComparer.Instance);
         return all.Where(entry => !sources.Contains(entry.Source));
     }
 
-    private bool IsBad(IReadOnlyCollection<KeyEvent> kept, IEnumerable<KeyEvent> others) =>
-        IsBad(kept, others, out _, out _);
+    private bool FailsCheck(IReadOnlyCollection<KeyEvent> kept, IEnumerable<KeyEvent> others) =>
+        FailsCheck(kept, others, out _, out _);
 
-    private bool IsBad(
+    private bool FailsCheck(
         IReadOnlyCollection<KeyEvent> kept,
         IEnumerable<KeyEvent> others,
         out string? reason,
@@ -190,16 +198,18 @@ internal sealed class Shrinker(string key, CheckOptions options)
 
     private Violation Describe(KeyEvent[] kept, KeyEvent[] all, bool isShortest)
     {
+        // A floor adds the operation that reported it to the piece, so clear each floor that is not needed.
         for (int i = 0; i < kept.Length && isShortest; i++)
         {
             KeyEvent[] blank = [.. kept[..i], kept[i] with { Floor = RevisionLowerBound.None }, .. kept[(i + 1)..]];
-            if (kept[i].Floor.By is not null && IsBad(blank, Others(all, blank)))
+            if (kept[i].Floor.By is not null && FailsCheck(blank, Removed(all, blank)))
             {
                 kept = blank;
             }
         }
 
-        IsBad(kept, Others(all, kept), out string? reason, out LinearizationSearch? search);
+        // The check is known to fail. It runs again to get the explanation.
+        FailsCheck(kept, Removed(all, kept), out string? reason, out LinearizationSearch? search);
         Operation[] piece =
         [
             .. kept.Where(entry => entry.IsCertain || entry.Source.Outcome == OperationOutcome.Unknown)
@@ -228,13 +238,13 @@ internal sealed class Shrinker(string key, CheckOptions options)
 
         if (search?.Furthest is { Next.Count: > 0 } furthest)
         {
-            sentences.Add(WhyNot(furthest, search));
+            sentences.Add(DescribeDeadEnd(furthest, search));
         }
 
         return new Violation(key, title, piece, sentences, isShortest);
     }
 
-    private string WhyNot(SearchDeadEnd end, LinearizationSearch search)
+    private string DescribeDeadEnd(SearchDeadEnd end, LinearizationSearch search)
     {
         string state = end.State.Value switch
         {
@@ -248,7 +258,7 @@ internal sealed class Shrinker(string key, CheckOptions options)
                 ? string.Empty
                 : $" ({string.Join(", ", end.Placed.Select(entry => $"client {entry.Source.Client} {OperationFormatter.What(entry.Source)}"))})";
         return $"The longest order explains {end.Depth} of them{before}. Then {state}{awaited}, and none of the operations that must come next "
-            + $"fits: {string.Join("; or ", end.Next.Take(4).Select(Describe))}.";
+            + $"fits: {string.Join("; or ", end.Next.Take(MaxListedCandidates).Select(Describe))}.";
     }
 
     private string Describe(KeyEvent entry) =>

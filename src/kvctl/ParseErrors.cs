@@ -102,7 +102,7 @@ internal static class ParseErrors
 
         if (OptionsOf(command).Contains(option))
         {
-            return $"the option before {option} needs a value{PrefixBefore(parsed, option)}";
+            return $"the option before {option} needs a value{PrefixBeforeOptionHint(parsed, option)}";
         }
 
         string? advice = Suggest(option, OptionsOf(command), command.Name);
@@ -206,13 +206,13 @@ internal static class ParseErrors
             ArgumentResult argument => (argument.Argument.Name, argument.Argument.ValueType),
             _ => ("", typeof(void)),
         };
-        bool isNumber =
-            (Nullable.GetUnderlyingType(type) ?? type) is var plain && (plain == typeof(int) || plain == typeof(long));
+        Type plain = Nullable.GetUnderlyingType(type) ?? type;
+        bool isNumber = plain == typeof(int) || plain == typeof(long);
         return error.SymbolResult?.Tokens switch
         {
             _ when name.Length == 0 => error.Message,
             [] when error.SymbolResult is OptionResult { IdentifierToken: not null } =>
-                $"{name} needs a value{PrefixAfter(error.SymbolResult)}",
+                $"{name} needs a value{TrailingPrefixHint(error.SymbolResult)}",
             [] => $"{name} is missing",
             [var token] when isNumber => $"{name} '{token.Value}' is not a whole number, or too large",
             [_, _, ..] when name.StartsWith('-') => $"{name} is given twice",
@@ -227,7 +227,7 @@ internal static class ParseErrors
         option.IdentifierToken?.Value is ['-', '-', ..] typed ? typed : option.Option.Name;
 
     /// <summary>Suggests the kvctl form of an etcdctl-style command such as <c>del a --prefix</c>.</summary>
-    private static string PrefixAfter(SymbolResult option) =>
+    private static string TrailingPrefixHint(SymbolResult option) =>
         option
             is OptionResult
             {
@@ -240,10 +240,10 @@ internal static class ParseErrors
     /// <summary>
     /// The same for <c>del a --prefix --dry-run</c>, where the parser takes the second option for the prefix.
     /// </summary>
-    private static string PrefixBefore(ParseResult parsed, string option) =>
+    private static string PrefixBeforeOptionHint(ParseResult parsed, string option) =>
         parsed
             .CommandResult.Children.Where(child => child.Tokens is [var value] && value.Value == option)
-            .Select(PrefixAfter)
+            .Select(TrailingPrefixHint)
             .FirstOrDefault()
             is { Length: > 0 } hint
             ? $"{hint} {option}"
@@ -271,13 +271,13 @@ internal static class ParseErrors
     private static IEnumerable<string> OptionsOf(Command command) =>
         command.Options.Select(option => option.Name).Concat(command.Parents.OfType<Command>().SelectMany(OptionsOf));
 
+    /// <summary>A "did you mean" clause with a synonym or a similar known word; null if there is neither.</summary>
     private static string? Suggest(string word, IEnumerable<string> known, string parent = "")
     {
         string? synonym = Synonyms.GetValueOrDefault($"{parent} {word}") ?? Synonyms.GetValueOrDefault(word);
         string meant = synonym ?? known.MinBy(candidate => Distance(word, candidate)) ?? "";
-        return synonym is not null || Distance(word, meant) <= Math.Max(1, word.Length / 3)
-            ? $"; did you mean {meant}?"
-            : null;
+        int maxTypos = Math.Max(1, word.Length / 3);
+        return synonym is not null || Distance(word, meant) <= maxTypos ? $"; did you mean {meant}?" : null;
     }
 
     /// <summary>The edit distance between two strings. Swapping two adjacent characters counts as one edit.</summary>

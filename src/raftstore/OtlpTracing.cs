@@ -97,6 +97,9 @@ internal static class OtlpTracing
         return isDisabled ? null : Variable("ENDPOINT", environment);
     }
 
+    /// <summary>
+    /// The name and value of the trace-specific OTLP variable, or else of the general one; null if neither is set.
+    /// </summary>
     private static (string Source, string Text)? Variable(string suffix, Func<string, string?> environment)
     {
         foreach (string name in (string[])[$"OTEL_EXPORTER_OTLP_TRACES_{suffix}", $"OTEL_EXPORTER_OTLP_{suffix}"])

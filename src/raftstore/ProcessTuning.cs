@@ -19,13 +19,13 @@ internal sealed partial class ProcessTuning : IProcessTuning
     /// Batching saves CPU time from four active clients on. The threshold is lower, because a moving average only
     /// approaches a steady value.
     /// </summary>
-    private const double Many = 3.5;
+    private const double StartBatchingClients = 3.5;
 
     /// <summary>
-    /// The default policy returns below this average. The gap to <see cref="Many"/> prevents flapping. A lone client
-    /// counts as two while any watch is open, because the watches share one waiting request.
+    /// The default policy returns below this average. The gap to <see cref="StartBatchingClients"/> prevents flapping.
+    /// A lone client counts as two while any watch is open, because the watches share one waiting request.
     /// </summary>
-    private const double Few = 2.5;
+    private const double StopBatchingClients = 2.5;
 
     /// <summary>
     /// The most that one sample counts, so that a single burst neither switches the policy nor holds it for long.
@@ -41,7 +41,8 @@ internal sealed partial class ProcessTuning : IProcessTuning
     private readonly bool _mayChoose =
         OperatingSystem.IsLinux() && Directory.Exists(OwnThreads) && GetPolicy(0) == OtherPolicy;
 
-    private double _clients;
+    /// <summary>The moving average of the active clients. Each new sample has a weight of one quarter.</summary>
+    private double _averageClients;
 
     /// <summary>True while the load is high enough to benefit from SCHED_BATCH.</summary>
     public bool IsBatch { get; private set; }
@@ -52,8 +53,8 @@ internal sealed partial class ProcessTuning : IProcessTuning
 
     public void OnLoadSampled(int activeClients)
     {
-        _clients += (Math.Min(activeClients, MaxSample) - _clients) / 4;
-        bool isBatch = _clients >= (IsBatch ? Few : Many);
+        _averageClients += (Math.Min(activeClients, MaxSample) - _averageClients) / 4;
+        bool isBatch = _averageClients >= (IsBatch ? StopBatchingClients : StartBatchingClients);
         if (isBatch == IsBatch)
         {
             return;

@@ -110,7 +110,10 @@ internal static partial class Program
         {
             await WaitForStartConditionsAsync(settings, log, stop.Token);
             ProcessTuning tuning = new();
-            for (bool starts = true; starts && !stop.IsCancellationRequested; )
+
+            // A server that stops in order to rejoin its cluster is started again in this process.
+            bool shouldStart = true;
+            while (shouldStart && !stop.IsCancellationRequested)
             {
                 RaftStoreServer server = await RaftStoreServer.StartAsync(
                     settings,
@@ -132,7 +135,7 @@ internal static partial class Program
                 server.Supervisor.Start(Job.ReadyNotification, () => NotifyWhenReadyAsync(server, log));
                 await using CancellationTokenRegistration stopping = stop.Token.Register(server.BeginShutdown);
                 await server.Completion;
-                starts = server.WantsToRejoin;
+                shouldStart = server.WantsToRejoin;
             }
         }
         catch (OperationCanceledException) when (stop.IsCancellationRequested)
@@ -214,6 +217,8 @@ internal static partial class Program
             {
                 Blocking = false,
             };
+
+            // A leading @ names a socket in Linux's abstract namespace.
             socket.SendTo(
                 Encoding.UTF8.GetBytes(state),
                 new UnixDomainSocketEndPoint(path[0] == '@' ? "\0" + path[1..] : path)
@@ -260,10 +265,11 @@ internal static partial class Program
     }
 
     /// <summary>
-    /// Our own callbacks are supervised, so this exception comes from a library's. The thread pool goes on with its
-    /// next work item. Any other thread would be gone for good, and nobody would start it again.
+    /// Handles an exception that nothing has caught. Our own callbacks are supervised, so it comes from a library's. On
+    /// a thread pool thread it is only reported, because the pool continues with its next work item. Any other thread
+    /// would be gone for good, so the process ends.
     /// </summary>
-    /// <returns>True if the process goes on.</returns>
+    /// <returns>True if the process continues.</returns>
     private static bool ContainUnhandled(Exception exception)
     {
         if (

@@ -9,9 +9,9 @@ using RaftStore.Storage.Files;
 namespace RaftStore.Daemon;
 
 /// <summary>
-/// Finds what a node needs and may get later without anybody's help: an address from a VPN, a certificate or a key from
-/// an agent, or a volume. After a power cut they can be late on all machines, so the program waits for them, and does
-/// not exit.
+/// Checks whether a node can start. It looks for things that the node needs and that may appear by themselves: an
+/// address from a VPN, a certificate or a key from an agent, or a volume. After a power cut they can be late on all
+/// machines, so the program waits for them, and does not exit.
 /// </summary>
 internal static class StartConditions
 {
@@ -25,8 +25,8 @@ internal static class StartConditions
         FindMissingVolume(settings.DataPath, fstab) ?? FindMissingFile(settings) ?? FindMissingAddress(settings);
 
     /// <summary>
-    /// Without its volume, a node would take the empty mount point for a new directory, and might bootstrap a second
-    /// cluster there.
+    /// Looks for a dangling link or an unmounted volume on the data path. Without its volume, a node would take the
+    /// empty mount point for a new directory, and might bootstrap a second cluster there.
     /// </summary>
     private static string? FindMissingVolume(string dataPath, string fstab)
     {
@@ -37,12 +37,13 @@ internal static class StartConditions
 
         for (DirectoryInfo? directory = new(dataPath); directory?.Parent is not null; directory = directory.Parent)
         {
-            if (
-                directory.LinkTarget is not null
-                && !Directory.Exists(directory.FullName)
-                && Resolve(directory.FullName) is var target
-                && !Path.Exists(target)
-            )
+            if (directory.LinkTarget is null || Directory.Exists(directory.FullName))
+            {
+                continue;
+            }
+
+            string target = Resolve(directory.FullName);
+            if (!Path.Exists(target))
             {
                 return $"{target} (--data), which the link {directory.FullName} points to";
             }
@@ -91,6 +92,7 @@ internal static class StartConditions
             return [];
         }
 
+        // Skip comments, and lines without a mount point, such as those for swap.
         return lines
             .Select(line => line.Split([' ', '\t'], StringSplitOptions.RemoveEmptyEntries))
             .Where(fields => fields is [[not '#', ..], ['/', ..], ..])
@@ -156,7 +158,8 @@ internal static class StartConditions
     }
 
     /// <summary>
-    /// Binds a free port, because the list of interfaces also has IPv6 addresses that cannot be used yet.
+    /// True if this machine cannot listen on the address. It tries to bind a free port, because the list of interfaces
+    /// also has IPv6 addresses that cannot be used yet.
     /// </summary>
     private static bool IsUnassigned(IPAddress address)
     {
@@ -177,6 +180,7 @@ internal static class StartConditions
     private sealed record Volume(string MountPoint, string? BoundDirectory)
     {
         /// <summary>
+        /// True if the mount point is on another device than its parent or, for a bind mount, is the bound directory.
         /// The list of mounts would not do: systemd's <c>ReadWritePaths</c> mounts an empty mount point on itself.
         /// </summary>
         public bool IsMounted
@@ -196,6 +200,7 @@ internal static class StartConditions
 
         public static Volume Parse(string[] fields)
         {
+            // The fields are the source, the mount point, the type and the options.
             string[] options = fields.Length > 3 ? fields[3].Split(',') : [];
             bool isBind = options.Contains("bind") || options.Contains("rbind");
             return new Volume(

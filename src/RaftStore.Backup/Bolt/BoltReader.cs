@@ -26,6 +26,20 @@ internal sealed class BoltReader
     /// <summary>A branch has at least two children, so no real tree is deeper.</summary>
     private const int MaxDepth = 40;
 
+    // Offsets in a page's header, in a meta page's body, and in an element. BoltFormat has the diagram.
+    private const int PageKindAt = 8;
+    private const int PageElementsAt = 10;
+    private const int PageOverflowAt = 12;
+    private const int MetaVersionAt = 4;
+    private const int MetaPageSizeAt = 8;
+    private const int MetaRootAt = 16;
+    private const int MetaPageCountAt = 40;
+    private const int MetaTransactionAt = 48;
+    private const int BranchChildAt = 8;
+    private const int LeafOffsetAt = 4;
+    private const int LeafKeyLengthAt = 8;
+    private const int LeafValueLengthAt = 12;
+
     private readonly IReadableFile _file;
     private readonly string _path;
     private readonly Action<int>? _progress;
@@ -35,7 +49,11 @@ internal sealed class BoltReader
     private readonly byte[]?[] _buffers = new byte[MaxDepth][];
     private byte[] _lastKey = new byte[32];
     private int _lastKeyBytes;
+
+    /// <summary>How many more pages this visit may read. If they run out, the tree uses a page twice.</summary>
     private long _pagesLeft;
+
+    /// <summary>The file offset of the value that is being visited.</summary>
     private long _valueAt;
 
     /// <summary>Reads the meta pages.</summary>
@@ -46,18 +64,18 @@ internal sealed class BoltReader
         _path = path;
         _progress = progress;
         byte[] first = ReadMeta(0);
-        _pageBytes = BinaryPrimitives.ReadInt32LittleEndian(first.AsSpan(8));
+        _pageBytes = BinaryPrimitives.ReadInt32LittleEndian(first.AsSpan(MetaPageSizeAt));
         if (_pageBytes is < 512 or > 64 << 10 || !BitOperations.IsPow2(_pageBytes))
         {
-            throw Damaged(HeaderBytes + 8, $"it claims pages of {_pageBytes} bytes");
+            throw Damaged(HeaderBytes + MetaPageSizeAt, $"it claims pages of {_pageBytes} bytes");
         }
 
         byte[] second = ReadMeta(_pageBytes);
-        bool isSecondNewer = NumberAt(second, 48) > NumberAt(first, 48);
+        bool isSecondNewer = Int64At(second, MetaTransactionAt) > Int64At(first, MetaTransactionAt);
         byte[] meta = isSecondNewer ? second : first;
         int at = isSecondNewer ? _pageBytes + HeaderBytes : HeaderBytes;
-        _root = (NumberAt(meta, 16), at + 16);
-        _pageCount = NumberAt(meta, 40);
+        _root = (Int64At(meta, MetaRootAt), at + MetaRootAt);
+        _pageCount = Int64At(meta, MetaPageCountAt);
         if (_pageCount < 0 || _pageCount > file.LengthBytes / _pageBytes)
         {
             throw Damaged(file.LengthBytes, $"it ends here, but should have {_pageCount} pages of {_pageBytes} bytes");
@@ -90,7 +108,9 @@ internal sealed class BoltReader
         }
 
         _lastKeyBytes = 0;
-        long root = found.Length >= BucketBytes ? NumberAt(found, 0) : 0;
+
+        // A small bucket has no root page: its only leaf follows its header.
+        long root = found.Length >= BucketBytes ? Int64At(found, 0) : 0;
         if (root != 0)
         {
             VisitPage(root, at, depth: 0, holdsBuckets: false, visitor);
@@ -107,10 +127,10 @@ internal sealed class BoltReader
         return true;
     }
 
-    private static long NumberAt(ReadOnlySpan<byte> bytes, int at) =>
+    private static long Int64At(ReadOnlySpan<byte> bytes, int at) =>
         BinaryPrimitives.ReadInt64LittleEndian(bytes[at..]);
 
-    private static long LengthAt(ReadOnlySpan<byte> bytes, int at) =>
+    private static long UInt32At(ReadOnlySpan<byte> bytes, int at) =>
         BinaryPrimitives.ReadUInt32LittleEndian(bytes[at..]);
 
     private DataDirectoryException Damaged(long at, string what) => new(_path, at, $"the snapshot is damaged: {what}");
@@ -128,8 +148,8 @@ internal sealed class BoltReader
         byte[] meta = new byte[MetaBytes];
         Read(pageAt + HeaderBytes, meta);
         return
-            LengthAt(meta, 0) == EmbeddedSnapshot.DatabaseMagic
-            && LengthAt(meta, 4) == BoltFormat.Version
+            UInt32At(meta, 0) == EmbeddedSnapshot.DatabaseMagic
+            && UInt32At(meta, MetaVersionAt) == BoltFormat.Version
             && BinaryPrimitives.ReadUInt64LittleEndian(meta.AsSpan(ChecksumAt)) == ChecksumOf(meta)
             ? meta
             : throw Damaged(pageAt + HeaderBytes, "a meta page has a wrong magic number, version or checksum");
@@ -146,10 +166,10 @@ internal sealed class BoltReader
         long at = page * _pageBytes;
         byte[] buffer = _buffers[depth] ??= new byte[_pageBytes];
         Read(at, buffer.AsSpan(0, _pageBytes));
-        long pages = 1 + LengthAt(buffer, 12);
-        if (NumberAt(buffer, 0) != page || pages > _pageCount - page || pages * _pageBytes > MaxNodeBytes)
+        long pages = 1 + UInt32At(buffer, PageOverflowAt);
+        if (Int64At(buffer, 0) != page || pages > _pageCount - page || pages * _pageBytes > MaxNodeBytes)
         {
-            throw Damaged(at, $"page {page} claims the number {NumberAt(buffer, 0)} and a length of {pages} pages");
+            throw Damaged(at, $"page {page} claims the number {Int64At(buffer, 0)} and a length of {pages} pages");
         }
 
         _pagesLeft -= pages;
@@ -176,12 +196,12 @@ internal sealed class BoltReader
 
     private void VisitNode(ReadOnlySpan<byte> node, long at, int depth, bool holdsBuckets, BoltVisitor visitor)
     {
-        int kind = BinaryPrimitives.ReadUInt16LittleEndian(node[8..]);
-        int count = BinaryPrimitives.ReadUInt16LittleEndian(node[10..]);
+        int kind = BinaryPrimitives.ReadUInt16LittleEndian(node[PageKindAt..]);
+        int count = BinaryPrimitives.ReadUInt16LittleEndian(node[PageElementsAt..]);
         int tableBytes = HeaderBytes + (count * ElementBytes);
         if (kind is not (Branch or Leaf) || tableBytes > node.Length || (kind == Branch && count == 0))
         {
-            throw Damaged(at + 8, $"a page claims the kind {kind} and {count} elements");
+            throw Damaged(at + PageKindAt, $"a page claims the kind {kind} and {count} elements");
         }
 
         // Keys and values lie in the order of their elements. Requiring that keeps a small file from yielding the same
@@ -191,15 +211,21 @@ internal sealed class BoltReader
         {
             if (kind == Branch)
             {
-                VisitPage(NumberAt(node, element + 8), at + element + 8, depth + 1, holdsBuckets, visitor);
+                VisitPage(
+                    Int64At(node, element + BranchChildAt),
+                    at + element + BranchChildAt,
+                    depth + 1,
+                    holdsBuckets,
+                    visitor
+                );
                 continue;
             }
 
-            long keyAt = element + LengthAt(node, element + 4);
-            long keyBytes = LengthAt(node, element + 8);
-            long valueBytes = LengthAt(node, element + 12);
+            long keyAt = element + UInt32At(node, element + LeafOffsetAt);
+            long keyBytes = UInt32At(node, element + LeafKeyLengthAt);
+            long valueBytes = UInt32At(node, element + LeafValueLengthAt);
             if (
-                LengthAt(node, element) != (holdsBuckets ? 1 : 0)
+                UInt32At(node, element) != (holdsBuckets ? 1 : 0)
                 || keyBytes == 0
                 || keyAt < tableBytes
                 || keyAt + keyBytes + valueBytes > end

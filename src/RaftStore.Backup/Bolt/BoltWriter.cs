@@ -25,11 +25,17 @@ internal sealed class BoltWriter
     private static readonly byte[] Zeros = new byte[PageBytes];
 
     private readonly SnapshotSink _sink;
+
+    // The page that is being built: its elements, their keys and values, and the space for its header and table.
     private readonly List<(int KeyBytes, long ValueBytesOrChild)> _elements = [];
     private readonly ArrayBufferWriter<byte> _content = new();
     private readonly ArrayBufferWriter<byte> _table = new();
+
     private readonly List<(string Name, long Root)> _buckets = [];
+
+    /// <summary>The written pages of the current bucket that have no parent yet.</summary>
     private List<(byte[] FirstKey, long Page)> _children = [];
+
     private long _pages;
 
     /// <summary>Writes the meta pages, and an empty list of free pages.</summary>
@@ -42,11 +48,13 @@ internal sealed class BoltWriter
         for (int transaction = 0; transaction < MetaPages; transaction++)
         {
             Span<byte> meta = new byte[MetaBytes];
+
+            // BoltFormat has the diagram of all offsets in this class.
             BinaryPrimitives.WriteUInt32LittleEndian(meta, EmbeddedSnapshot.DatabaseMagic);
             BinaryPrimitives.WriteInt32LittleEndian(meta[4..], BoltFormat.Version);
             BinaryPrimitives.WriteInt32LittleEndian(meta[8..], PageBytes);
-            BinaryPrimitives.WriteInt64LittleEndian(meta[16..], pageCount - 1);
-            BinaryPrimitives.WriteInt64LittleEndian(meta[32..], MetaPages);
+            BinaryPrimitives.WriteInt64LittleEndian(meta[16..], pageCount - 1); // the root bucket's page
+            BinaryPrimitives.WriteInt64LittleEndian(meta[32..], MetaPages); // the free list's page
             BinaryPrimitives.WriteInt64LittleEndian(meta[40..], pageCount);
             BinaryPrimitives.WriteInt64LittleEndian(meta[48..], transaction);
             BinaryPrimitives.WriteUInt64LittleEndian(meta[ChecksumAt..], ChecksumOf(meta));
@@ -94,7 +102,8 @@ internal sealed class BoltWriter
             {
                 _content.Write(level[i].FirstKey);
                 _elements.Add((level[i].FirstKey.Length, level[i].Page));
-                if ((i + 1) * branches / level.Count > _children.Count)
+                long branchesDue = (i + 1) * branches / level.Count;
+                if (branchesDue > _children.Count)
                 {
                     WriteChild(Branch);
                 }
@@ -134,7 +143,7 @@ internal sealed class BoltWriter
         BinaryPrimitives.WriteInt64LittleEndian(table, _pages);
         BinaryPrimitives.WriteUInt16LittleEndian(table[8..], kind);
         BinaryPrimitives.WriteUInt16LittleEndian(table[10..], (ushort)_elements.Count);
-        BinaryPrimitives.WriteInt32LittleEndian(table[12..], pages - 1);
+        BinaryPrimitives.WriteInt32LittleEndian(table[12..], pages - 1); // overflow pages
         int elementAt = HeaderBytes;
         int keyAt = tableBytes;
         foreach ((int keyBytes, long valueBytesOrChild) in _elements)
@@ -148,6 +157,8 @@ internal sealed class BoltWriter
             {
                 BinaryPrimitives.WriteInt32LittleEndian(element, holdsBuckets ? 1 : 0);
                 BinaryPrimitives.WriteInt32LittleEndian(element[12..], (int)valueBytesOrChild);
+
+                // After its flag, a leaf's element continues like a branch's: the offset, then the key's length.
                 element = element[4..];
             }
 

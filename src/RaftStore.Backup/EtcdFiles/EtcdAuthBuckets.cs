@@ -9,8 +9,9 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Backup.EtcdFiles;
 
-/// <summary>Users and roles in etcd's database, as in etcd 3.4.23 and 3.5.30.</summary>
-/// <remarks><code>
+/// <summary>Reads and writes the users and roles in etcd's database, as in etcd 3.4.23 and 3.5.30.</summary>
+/// <remarks>Each line shows a bucket, its keys and their values. The numbers are protobuf field numbers.
+/// <code>
 /// auth       authEnabled: the byte 1 or 0. authRevision: u64, big-endian
 /// authRoles  name: 1 name, 2 permissions (1 type, 2 key, 3 range end), sorted by key
 /// authUsers  name: 1 name, 2 bcrypt hash, 3 roles, sorted, 4 options (1 no password)
@@ -19,6 +20,9 @@ public static class EtcdAuthBuckets
 {
     /// <summary>A warning names at most so many users or roles, so that it fits into a log line.</summary>
     private const int MaxNames = 100;
+
+    /// <summary>The protobuf tag of the option "no password": field 1, a varint.</summary>
+    private const byte NoPasswordTag = 1 << 3;
 
     /// <summary>
     /// Says what an etcd that is restored from these users and roles will lack, and what to do about it.
@@ -110,7 +114,7 @@ public static class EtcdAuthBuckets
             }
 
             // The options must be present even if they are empty: some versions of etcd 3.4 assume that.
-            record.With(4, [1 << 3, user.Secret.Length == 0 ? (byte)1 : (byte)0]);
+            record.With(4, [NoPasswordTag, user.Secret.Length == 0 ? (byte)1 : (byte)0]);
             bolt.Add(Utf8(user.Name), record.WrittenSpan);
             yield return null;
         }
@@ -126,12 +130,17 @@ public static class EtcdAuthBuckets
         bolt.VisitBackwards("authUsers", (key, value) => ReadUser(key, value, state));
         bolt.VisitBackwards("auth", (key, value) =>
         {
-            if (
-                key.SequenceEqual("authEnabled"u8)
-                && (
-                    value is [0 or 1] ? value is [1] : throw new FormatException("authentication is neither on nor off")
-                )
-            )
+            if (!key.SequenceEqual("authEnabled"u8))
+            {
+                return;
+            }
+
+            if (value is not [0 or 1])
+            {
+                throw new FormatException("authentication is neither on nor off");
+            }
+
+            if (value is [1])
             {
                 state.EnableAuth();
             }

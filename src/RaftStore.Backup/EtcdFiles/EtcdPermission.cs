@@ -17,6 +17,7 @@ public readonly record struct EtcdPermission(long Type, ReadOnlyMemory<byte> Key
     /// </returns>
     public static EtcdPermission? Of(KeyPermission permission)
     {
+        // In etcd, a single zero byte stands for an open start or end. Its types are one lower than KeyAccess.
         KvRange keys = permission.Keys.Start.IsEmpty ? permission.Keys with { Start = new byte[1] } : permission.Keys;
         return keys.IsEmpty
             ? null

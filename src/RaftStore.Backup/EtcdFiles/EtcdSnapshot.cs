@@ -15,6 +15,10 @@ namespace RaftStore.Backup.EtcdFiles;
 /// The contents of a file from <c>etcdctl snapshot save</c>, which etcd 3.4 or 3.5 or <see cref="EtcdSnapshotWriter"/>
 /// wrote. History is left out.
 /// </summary>
+/// <remarks>
+/// <see cref="EtcdSnapshotWriter"/> describes the buckets and their protobuf fields. A file that RaftStore wrote also
+/// has an annex after etcd's database, with the state that etcd cannot hold.
+/// </remarks>
 /// <param name="Facts">The revision and the keys. The state hash is empty if etcd wrote the file.</param>
 /// <param name="Origin">The cluster that wrote the file; null if etcd did.</param>
 /// <param name="Auth">The users and roles.</param>
@@ -108,7 +112,10 @@ public sealed record EtcdSnapshot(
         );
     }
 
-    /// <summary>A file that etcd has used has lost its hash, so a stale annex is never found.</summary>
+    /// <summary>
+    /// Opens the annex; null if there is none. A file that etcd has used has lost its hash, so a stale annex is never
+    /// found.
+    /// </summary>
     private static SnapshotFileReader? OpenEmbedded(IFileSystem files, string path) =>
         EmbeddedSnapshot.IsIn(files, path)
             ? SnapshotFileReader.OpenBackup(files.Open(path, FileOpenMode.Read), path)
@@ -205,6 +212,7 @@ public sealed record EtcdSnapshot(
         /// </summary>
         public long Revision { get; private set; } = 1;
 
+        /// <summary>The number of keys whose lease is missing from the file.</summary>
         public long Orphans { get; private set; }
 
         public int LargestValueBytes { get; private set; }

@@ -82,6 +82,9 @@ public static class EtcdSnapshotWriter
         await send(hash.GetHashAndReset());
     }
 
+    /// <summary>
+    /// Writes the file in small steps. The items mean nothing: each is a point at which the caller may pause.
+    /// </summary>
     private static IEnumerable<object?> Write(CapturedState captured, ClusterId cluster, SnapshotSink sink)
     {
         using StateExporter state = new(captured.Reader);
@@ -177,8 +180,8 @@ public static class EtcdSnapshotWriter
     }
 
     /// <summary>
-    /// etcd's tools take the revision from the last record. If the store's last revision left no key, delete one that
-    /// does not exist.
+    /// Records the deletion of a key that does not exist. etcd's tools take the revision from the last record, so the
+    /// store's last revision needs one even if it left no key.
     /// </summary>
     private static void AddTombstone(BoltWriter bolt, KvReader reader)
     {

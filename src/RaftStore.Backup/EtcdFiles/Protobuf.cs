@@ -11,6 +11,10 @@ namespace RaftStore.Backup.EtcdFiles;
 /// Writes protobuf fields with numbers below 16. A serializer would need an object for each key, and could not give its
 /// length beforehand.
 /// </summary>
+/// <remarks>
+/// A field starts with a tag: its number shifted left by 3 bits, plus the wire type (0 for a varint, 2 for a length and
+/// bytes). Below 16, the tag is one byte. A varint has 7 bits in each byte.
+/// </remarks>
 public static class Protobuf
 {
     /// <summary>The length of a field with a number. Zero takes no space.</summary>
@@ -134,9 +138,10 @@ internal ref struct ProtobufReader(ReadOnlySpan<byte> message)
         long tag = ReadVarint();
         _number = ReadVarint();
         Field = tag >>> 3;
-        _isNumber = (tag & 7) == 0;
+        long wireType = tag & 7;
+        _isNumber = wireType == 0;
         long length = _isNumber ? 0 : _number;
-        if (Field == 0 || (tag & 7) is not (0 or 2) || length < 0 || length > _rest.Length)
+        if (Field == 0 || wireType is not (0 or 2) || length < 0 || length > _rest.Length)
         {
             throw Malformed();
         }

@@ -210,6 +210,12 @@ public sealed class AuthClient
         ApiResponse response = await _runner
             .RunAsync(Change(HttpMethod.Delete, kind, name), cancellationToken)
             .ConfigureAwait(false);
-        return response.Status != 404 && response.EnsureSuccess().IsSuccess;
+        if (response.Status == 404)
+        {
+            return false;
+        }
+
+        response.EnsureSuccess();
+        return true;
     }
 }

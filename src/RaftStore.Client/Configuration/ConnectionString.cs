@@ -194,6 +194,10 @@ internal static partial class ConnectionString
 
     private static ArgumentException Invalid(string what) => new($"The RaftStore connection string {what}.");
 
+    /// <summary>
+    /// Matches one part up to its semicolon: an optional <c>name=</c>, then a plain or quoted value. A quoted value may
+    /// contain semicolons and doubled quotes.
+    /// </summary>
     [GeneratedRegex(
         """\G\s*(?:(?<name>[\w ]+?)\s*=\s*)?(?:(?<quote>["'])(?<value>(?:\k<quote>{2}|(?!\k<quote>).)*)\k<quote>\s*|(?<value>[^;]*))(?:;|\z)"""
     )]

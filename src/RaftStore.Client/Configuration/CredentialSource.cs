@@ -5,8 +5,8 @@ namespace RaftStore.Client;
 /// <summary>
 /// The client's credentials. When a node refuses them, they are read again from where they came: the credential
 /// provider, files or the configuration. Until then the old ones stay in use, so a new password may be distributed
-/// before the cluster knows it. But if the host's configuration changes to another account, that is tried at once: a
-/// write whose outcome is unknown cannot change its account any more.
+/// before the cluster knows it. But if the host's configuration changes to another account, the client switches at
+/// once. A refusal may come too late, because a write whose outcome is unknown cannot change its account.
 /// </summary>
 /// <remarks>Thread-safe.</remarks>
 internal sealed class CredentialSource(ClientContext context)
@@ -63,10 +63,14 @@ internal sealed class CredentialSource(ClientContext context)
 
         lock (_gate)
         {
-            return _current =
-                _current is { IsFaulted: false } current && current != refused
-                    ? current
-                    : ClientRuntime.Run(FetchAsync);
+            Task<RaftStoreCredentials?>? current = _current;
+            if (current is null || current.IsFaulted || current == refused)
+            {
+                current = ClientRuntime.Run(FetchAsync);
+                _current = current;
+            }
+
+            return current;
         }
     }
 
@@ -99,8 +103,10 @@ internal sealed class CredentialSource(ClientContext context)
                     read = _fallback ?? read;
                 }
 
-                // A new password gives the same user no more permissions, and the cluster may not know it yet.
                 _fallback = null;
+
+                // After status 403, only another account helps. A new password gives the same user no more permissions,
+                // and the cluster may not know it yet.
                 if (IsOtherAccount(read, old) || (refusal.Status == 401 && read?.Authorization != old?.Authorization))
                 {
                     ClientLog.Reloaded(context.Log, "the credentials");
@@ -178,11 +184,14 @@ internal sealed class CredentialSource(ClientContext context)
         try
         {
             RaftStoreClientOptions options = _options.ReloadOptions?.Invoke() ?? _options;
-            RaftStoreCredentials? credentials = options.Endpoints.Intersect(_options.Endpoints).Any()
-                ? options.ReadCredentials()
-                : throw new InvalidOperationException(
+            if (!options.Endpoints.Intersect(_options.Endpoints).Any())
+            {
+                throw new InvalidOperationException(
                     "All endpoints have changed too, so the credentials may be for another cluster."
                 );
+            }
+
+            RaftStoreCredentials? credentials = options.ReadCredentials();
             _loggedError = null;
             return credentials;
         }
@@ -191,7 +200,8 @@ internal sealed class CredentialSource(ClientContext context)
             // ReloadOptions runs the application's callbacks, which may throw anything.
             if (e.Message != _loggedError)
             {
-                ClientLog.ReloadFailed(context.Log, "the credentials", _loggedError = e.Message);
+                _loggedError = e.Message;
+                ClientLog.ReloadFailed(context.Log, "the credentials", _loggedError);
             }
 
             return null;

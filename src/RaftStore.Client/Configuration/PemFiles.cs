@@ -61,15 +61,21 @@ internal sealed class PemFiles
         string? keyFile,
         Func<Exception, Exception> caError,
         Func<Exception, Exception> certificateError
-    ) =>
-        (caFile ?? certificateFile) is null
+    )
+    {
+        if (caFile is null && certificateFile is null)
+        {
+            return null;
+        }
+
+        Part<X509Certificate2Collection>? authorities = caFile is null
             ? null
-            : new PemFiles(
-                caFile is null ? null : new([caFile], (texts, _) => Certificates(texts[0]), caError),
-                certificateFile is null
-                    ? null
-                    : new([certificateFile, keyFile ?? certificateFile], Identify, certificateError)
-            )._current;
+            : new([caFile], (texts, _) => Certificates(texts[0]), caError);
+        Part<SslStreamCertificateContext>? identity = certificateFile is null
+            ? null
+            : new([certificateFile, keyFile ?? certificateFile], ParseIdentity, certificateError);
+        return new PemFiles(authorities, identity)._current;
+    }
 
     /// <summary>The files from which <c>Read</c> has built the options; null for any other options.</summary>
     public static PemFiles? Of(SslClientAuthenticationOptions? tls) => (tls as LoadedOptions)?.Files;
@@ -146,7 +152,10 @@ internal sealed class PemFiles
         return certificates;
     }
 
-    private static SslStreamCertificateContext Identify(string[] texts, SslStreamCertificateContext? inUse)
+    /// <summary>Parses the client certificate. One that is not valid now never replaces one that is.</summary>
+    /// <param name="texts">The contents of the certificate file, and of the key file.</param>
+    /// <param name="inUse">The current certificate; null at the first read.</param>
+    private static SslStreamCertificateContext ParseIdentity(string[] texts, SslStreamCertificateContext? inUse)
     {
         X509Certificate2Collection chain = Certificates(texts[0]);
         X509Certificate2 own = X509Certificate2.CreateFromPem(texts[0], texts[1]);

@@ -17,6 +17,14 @@ internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
     /// </summary>
     private const double Margin = 0.05;
 
+    private const int RenewalsPerTtl = 3;
+
+    /// <summary>The timeout of a renewal's first attempt is at most the TTL divided by this.</summary>
+    private const int AttemptTimeoutDivisor = 4;
+
+    /// <summary>After a failed renewal, the pause is the TTL divided by this, within fixed bounds.</summary>
+    private const int RetryPauseDivisor = 20;
+
     /// <summary>
     /// How much of its TTL a lease must have left to survive a failover. This time covers the longest election at
     /// default settings, plus the search for the new leader.
@@ -105,11 +113,8 @@ internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
     /// <returns>False if the lease has ended.</returns>
     public async ValueTask<bool> TryActivateAsync(CancellationToken caller)
     {
-        for (
-            TimeSpan deadline = _context.Now + _context.Options.Timeout;
-            ;
-            await RenewAsync(caller).ConfigureAwait(false)
-        )
+        TimeSpan deadline = _context.Now + _context.Options.Timeout;
+        while (true)
         {
             lock (_gate)
             {
@@ -129,6 +134,8 @@ internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
                     $"Renewals take too long for a TTL of {_ttl}."
                 );
             }
+
+            await RenewAsync(caller).ConfigureAwait(false);
         }
     }
 
@@ -165,6 +172,7 @@ internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
             .Value.WaitAsync(LeaseKeeper.ReleaseTimeout, ClientRuntime.SystemClock)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
+    /// <summary>Stops renewing the lease and cancels <see cref="Lost"/>, but does not revoke the lease.</summary>
     public void Abandon()
     {
         _isAbandoned = true;
@@ -201,7 +209,10 @@ internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
             ApiResponse response = await _runner
                 .RunAsync(LeaseClient.Release(Id), CancellationToken.None)
                 .ConfigureAwait(false);
-            _ = response.Code == RaftStoreErrorCode.LeaseNotFound ? response : response.EnsureSuccess();
+            if (response.Code != RaftStoreErrorCode.LeaseNotFound)
+            {
+                response.EnsureSuccess();
+            }
         }
         catch (Exception e)
         {
@@ -233,7 +244,7 @@ internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
         lock (_gate)
         {
             TimeSpan interval = ClientContext.Min(
-                _ttl / 3,
+                _ttl / RenewalsPerTtl,
                 _isActive ? ClientContext.Max(_ttl - FailoverTime, MinInterval) : MaxInterval
             );
             if (!_hasEnded && !_isRenewing)
@@ -267,7 +278,7 @@ internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
         {
             // Retry even if the server refused the renewal, because the credentials or permissions may be fixed before
             // the lease expires.
-            pause = ClientContext.Min(ClientContext.Max(_ttl / 20, MinInterval), FailoverTime);
+            pause = ClientContext.Min(ClientContext.Max(_ttl / RetryPauseDivisor, MinInterval), FailoverTime);
             _lastError = e.Message;
             ClientLog.BackgroundFailed(_context.Log, "keepalive", e);
         }
@@ -282,7 +293,11 @@ internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
     private async Task RenewAsync(CancellationToken cancellationToken)
     {
         TimeSpan sentAt = _context.Now;
-        ApiRequest request = LeaseClient.KeepAlive(Id) with { IsBackground = true, AttemptTimeout = _ttl / 4 };
+        ApiRequest request = LeaseClient.KeepAlive(Id) with
+        {
+            IsBackground = true,
+            AttemptTimeout = _ttl / AttemptTimeoutDivisor,
+        };
         ApiResponse response = await _runner.RunAsync(request, cancellationToken).ConfigureAwait(false);
         if (response.Code == RaftStoreErrorCode.LeaseNotFound)
         {
@@ -290,6 +305,7 @@ internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
             return;
         }
 
+        // Reading throws unless the response is a valid renewal.
         response.Read(ApiJson.Default.LeaseInfo);
         lock (_gate)
         {

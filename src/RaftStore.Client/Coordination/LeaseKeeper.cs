@@ -26,7 +26,10 @@ internal sealed class LeaseKeeper(ClientContext context, RequestRunner runner)
     private static readonly TimeSpan MaxSleep = TimeSpan.FromMilliseconds(250);
 
     private readonly HashSet<HeldLease> _leases = [];
+
+    /// <summary>The requests that create leases, so that <see cref="CloseAsync"/> can wait for them.</summary>
     private readonly HashSet<Task> _requests = [];
+
     private bool _hasThread;
     private bool _isClosed;
 
@@ -121,7 +124,8 @@ internal sealed class LeaseKeeper(ClientContext context, RequestRunner runner)
     {
         lock (_leases)
         {
-            // Searching on every call would make a burst of lock requests take quadratic time.
+            // Remove the finished requests only now and then. Searching on every call would make a burst of lock
+            // requests take quadratic time.
             if (int.IsPow2(_requests.Count))
             {
                 _requests.RemoveWhere(static earlier => earlier.IsCompleted);

@@ -56,7 +56,7 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
 
                 // Either the waiter's lease expired during an outage, or the lock's queue is full.
             }
-            catch (RaftStoreException e) when (Outlasts(e) && Left() > TimeSpan.Zero)
+            catch (RaftStoreException e) when (ShouldRetry(e) && Left() > TimeSpan.Zero)
             {
                 ClientLog.BackgroundFailed(context.Log, "lock", e);
             }
@@ -73,7 +73,7 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
     {
         // Containers may share a host name and a process id, and two claims with one owner would share the lock. So the
         // random part has 64 bits.
-        string unique = $"{ClientRuntime.HostAndProcess}:{ClientRuntime.UniqueHex(16)}";
+        string unique = $"{ClientRuntime.HostAndProcess}:{ClientRuntime.UniqueHex(digits: 16)}";
         string owner =
             options.Owner is { } label && label != ClientRuntime.HostAndProcess ? $"{label} ({unique})" : unique;
         AcquireLockRequest body = new(
@@ -94,15 +94,25 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
             ? throw new ArgumentException("A lock cannot be named '.' or '..'.", nameof(name))
             : "/v1/locks/" + Uri.EscapeDataString(name);
 
-    private static (long Lease, long Token) ReadClaim(ApiResponse response) =>
-        response.Problem.Type != ErrorTypes.LockHeld && response.Read(ApiJson.Default.LockInfo) is var claim
-            ? (claim.Lease, claim.Token)
-            : default;
+    /// <returns>
+    /// The lease is 0 if no claim was created. The fencing token is 0 until the claim holds the lock.
+    /// </returns>
+    private static (long Lease, long Token) ReadClaim(ApiResponse response)
+    {
+        if (response.Problem.Type == ErrorTypes.LockHeld)
+        {
+            return (Lease: 0, Token: 0);
+        }
+
+        LockInfo claim = response.Read(ApiJson.Default.LockInfo);
+        return (claim.Lease, claim.Token);
+    }
 
     /// <summary>
-    /// True if the client should ask for a claim again after this error. Once it has a claim, it outlasts every outage.
+    /// True if the client should ask for a claim again after this error. The later wait for the lock retries every
+    /// transient error.
     /// </summary>
-    private bool Outlasts(RaftStoreException error) =>
+    private bool ShouldRetry(RaftStoreException error) =>
         error.IsTransient
         && (error.Code != RaftStoreErrorCode.Unreachable || context.Options.UnreachableRounds is null);
 
@@ -170,7 +180,11 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
             {
                 // Pause after a failure, to avoid a busy loop: some errors, such as a credential provider's, are
                 // immediate.
-                await (hasFailed ? runner.PauseAsync(any.Token) : Task.CompletedTask).ConfigureAwait(false);
+                if (hasFailed)
+                {
+                    await runner.PauseAsync(any.Token).ConfigureAwait(false);
+                }
+
                 hasFailed = false;
                 ApiResponse response = await runner.RunAsync(request, any.Token).ConfigureAwait(false);
                 if (response.Problem.Type == ErrorTypes.LockNotHeld)

@@ -21,7 +21,10 @@ internal sealed class ClusterIdGuard(
     private static readonly TimeSpan TimeoutAfterFirst = TimeSpan.FromMilliseconds(500);
 
     private readonly object _gate = new();
+
+    /// <summary>The configured endpoints, without those that members advertise later.</summary>
     private readonly NodeEndpoint[] _seeds = endpoints.All;
+
     private volatile bool _isVerified = context.Cluster.Id is not null || endpoints.All.Length == 1;
     private Task<ClusterIdVerdict>? _comparison;
 
@@ -63,9 +66,12 @@ internal sealed class ClusterIdGuard(
                 {
                     // All waiting requests share one comparison of the cluster ids. If the comparison is inconclusive,
                     // the next request starts a new comparison.
-                    comparison = _comparison = _comparison is { IsCompleted: false } running
-                        ? running
-                        : CompareAsync(call.Authorization);
+                    if (_comparison is null || _comparison.IsCompleted)
+                    {
+                        _comparison = CompareAsync(call.Authorization);
+                    }
+
+                    comparison = _comparison;
                 }
 
                 ClusterIdVerdict allowed = await comparison.WaitAsync(cancellationToken).ConfigureAwait(false);
@@ -147,8 +153,9 @@ internal sealed class ClusterIdGuard(
         }
 
         Uri[] silent = [.. asked.Where(one => one.Id is null).Select(one => one.Endpoint)];
+        bool areHalfSilent = silent.Length * 2 >= _seeds.Length;
         ClusterIdVerdict allowed =
-            silent.Length * 2 >= _seeds.Length && !context.Options.EndpointsAreGuesses
+            areHalfSilent && !context.Options.EndpointsAreGuesses
                 ? await CheckSilentEndpointsAsync(silent, [.. clusters[id]], id, authorization).ConfigureAwait(false)
                 : ClusterIdVerdict.All;
         if (allowed == ClusterIdVerdict.All)
@@ -161,8 +168,8 @@ internal sealed class ClusterIdGuard(
     }
 
     /// <summary>
-    /// Handles a start among a restored cluster and leaderless survivors of its source. The client adopts the source,
-    /// and then follows the restore as a running client would.
+    /// Handles endpoints of which some belong to a restored cluster, and the others to its source, which has no leader.
+    /// The client adopts the source, and then follows the restore as a running client would.
     /// </summary>
     private bool TryFollowRestore(IEnumerable<ApiResponse> responses)
     {
@@ -182,7 +189,8 @@ internal sealed class ClusterIdGuard(
 
         context.Cluster.Learn(source);
         Array.ForEach(oldestFirst, restores.Observe);
-        return _isVerified = true;
+        _isVerified = true;
+        return true;
     }
 
     /// <summary>
@@ -220,6 +228,7 @@ internal sealed class ClusterIdGuard(
         int withoutAddress = cluster.Members.Count(member => string.IsNullOrEmpty(member.Client));
         if ((nonMembers.Length - withoutAddress) * 2 < _seeds.Length)
         {
+            // A majority of that cluster's members are configured endpoints.
             if (responding.Length * 2 > cluster.Members.Count)
             {
                 return ClusterIdVerdict.All;
@@ -250,8 +259,8 @@ internal sealed class ClusterIdGuard(
     }
 
     /// <summary>
-    /// After a timeout, writes wait for another comparison, because a slow node of the wrong cluster would still apply
-    /// them.
+    /// The verdict if a step of the comparison got no usable response. After a timeout, writes wait for another
+    /// comparison, because a slow node of the wrong cluster would still apply them.
     /// </summary>
     private ClusterIdVerdict WithoutResponse(CancellationTokenSource limit)
     {

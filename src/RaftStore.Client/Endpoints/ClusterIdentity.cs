@@ -9,8 +9,12 @@ internal sealed class ClusterIdentity(RaftStoreClientOptions options)
     /// <summary>A restored cluster's id starts with this many digits of its source's id.</summary>
     private const int InheritedDigits = 8;
 
+    /// <summary>The ids of the clusters that the client has left. Also the lock.</summary>
     private readonly HashSet<string> _replaced = [];
+
     private volatile string? _id = options.ClusterId ?? options.LastSeenCluster?.ClusterId;
+
+    /// <summary>The highest revision that the client has seen in its cluster.</summary>
     private long _revision = options.LastSeenCluster?.Revision ?? 0;
 
     /// <summary>The cluster id that requests carry; null while unknown.</summary>

@@ -24,7 +24,10 @@ internal sealed class MemberDiscovery : IDisposable
     private readonly RequestRunner _runner;
     private readonly ITimer _timer;
     private readonly TaskCompletionSource _first = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    /// <summary>The backoff after a refresh that fails or is incomplete.</summary>
     private TimeSpan _delay = SoonDelay;
+
     private bool _hasWarned;
 
     /// <summary>
@@ -60,7 +63,7 @@ internal sealed class MemberDiscovery : IDisposable
     {
         lock (_gate)
         {
-            if (_dueAt > _context.Now + SoonDelay)
+            if (_dueAt is { } dueAt && dueAt > _context.Now + SoonDelay)
             {
                 Schedule(SoonDelay);
             }

@@ -45,6 +45,9 @@ internal sealed class NodeProber(
     /// </summary>
     private static readonly TimeSpan MaxInterval = TimeSpan.FromSeconds(30);
 
+    /// <summary>Enough doublings of <see cref="BackgroundInterval"/> to reach <see cref="MaxInterval"/>.</summary>
+    private const int MaxIntervalDoublings = 5;
+
     private TimeSpan _stalledSince;
     private bool _wasStalled;
 
@@ -124,7 +127,7 @@ internal sealed class NodeProber(
         node switch
         {
             { IsVerified: false } when endpoints.HasHealthyNode => ClientContext.Min(
-                BackgroundInterval * (1 << Math.Min(node.FailedProbes, 5)),
+                BackgroundInterval * (1 << Math.Min(node.FailedProbes, MaxIntervalDoublings)),
                 MaxInterval
             ),
             _ when isStalled => endpoints.HasLeader || now - _stalledSince > ElectionTime
@@ -145,7 +148,7 @@ internal sealed class NodeProber(
         // Any server could be listening at an advertised address, so check that the response comes from this cluster.
         bool isOurs =
             result.Response is { } response
-            && (response.ClusterId is { } id ? id == (context.Cluster.Id ?? id) : node.IsVerified);
+            && (response.ClusterId is { } id ? context.Cluster.Id is not { } ownId || id == ownId : node.IsVerified);
         if (isOurs && !result.Response!.IsFromFailedProxy)
         {
             node.ProbeTook = ClientContext.Min(context.Now - node.ProbedAt, 2 * SilenceTime);

@@ -31,11 +31,14 @@ internal sealed class RestoreFollower(
     /// </summary>
     public void Observe(ApiResponse response)
     {
-        if (
-            context.Cluster.Observe(response)
-            || !context.Options.FollowsRestores
-            || (response.Advice = context.Cluster.WhyNotFollow(response)) is not null
-        )
+        bool isOwnCluster = context.Cluster.Observe(response);
+        if (isOwnCluster || !context.Options.FollowsRestores)
+        {
+            return;
+        }
+
+        response.Advice = context.Cluster.WhyNotFollow(response);
+        if (response.Advice is not null)
         {
             return;
         }
@@ -75,13 +78,16 @@ internal sealed class RestoreFollower(
     public void Bind(ClientCall call)
     {
         string? id = call.Request.OnlyEndpoint is null ? context.Cluster.Id : null;
-        call.ClusterId =
-            id == (call.ClusterId ?? id) || call.Outcome == WriteOutcome.NotApplied || call.Request.IsRepeatable
-                ? id
-                : throw Unavailable(
-                    call,
-                    "the cluster was restored during this write, and the backup may or may not contain the write"
-                );
+        bool hasSwitched = call.ClusterId is not null && call.ClusterId != id;
+        if (hasSwitched && call.Outcome != WriteOutcome.NotApplied && !call.Request.IsRepeatable)
+        {
+            throw Unavailable(
+                call,
+                "the cluster was restored during this write, and the backup may or may not contain the write"
+            );
+        }
+
+        call.ClusterId = id;
     }
 
     private static RaftStoreException Unavailable(ClientCall call, string why) =>

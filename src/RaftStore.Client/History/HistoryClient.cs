@@ -3,8 +3,8 @@ using System.Runtime.CompilerServices;
 namespace RaftStore.Client;
 
 /// <summary>
-/// Sends a time only in the first request of a call. Later pages and retried writes name revisions, whose meaning
-/// cannot change.
+/// Implements <see cref="IHistoryClient"/> over the HTTP API. Only the first request of a call may name a time. Later
+/// pages and retried writes name revisions, whose meaning cannot change.
 /// </summary>
 internal sealed class HistoryClient(ClientContext context, RequestRunner runner) : IHistoryClient
 {
@@ -20,8 +20,8 @@ internal sealed class HistoryClient(ClientContext context, RequestRunner runner)
         CancellationToken cancellationToken = default
     )
     {
-        RequestTarget target = new RequestTarget("/v1/revision").Add("at", Fix(moment));
-        ApiResponse response = await GetAsync("resolve", target, consistency, 0, cancellationToken)
+        RequestTarget target = new RequestTarget("/v1/revision").Add("at", ToAbsolute(moment));
+        ApiResponse response = await GetAsync("resolve", target, consistency, minRevision: 0, cancellationToken)
             .ConfigureAwait(false);
         MomentResponse found = response.Read(ApiJson.Default.MomentResponse);
         return new ResolvedMoment
@@ -39,8 +39,8 @@ internal sealed class HistoryClient(ClientContext context, RequestRunner runner)
     )
     {
         options ??= new LogOptions();
-        Moment? since = Fix(options.Since);
-        Moment? until = Fix(options.Until);
+        Moment? since = ToAbsolute(options.Since);
+        Moment? until = ToAbsolute(options.Until);
         long? next = null;
         do
         {
@@ -84,8 +84,8 @@ internal sealed class HistoryClient(ClientContext context, RequestRunner runner)
     {
         ArgumentNullException.ThrowIfNull(from);
         options ??= new DiffOptions();
-        Moment? start = Fix(from);
-        Moment? end = Fix(options.To);
+        Moment? start = ToAbsolute(from);
+        Moment? end = ToAbsolute(options.To);
         string? cursor = null;
         long newest = 0;
         do
@@ -129,7 +129,7 @@ internal sealed class HistoryClient(ClientContext context, RequestRunner runner)
     )
     {
         ArgumentNullException.ThrowIfNull(to);
-        return PreviewAsync(RevertTarget(range).Add("to", Fix(to)), cancellationToken);
+        return PreviewAsync(RevertTarget(range).Add("to", ToAbsolute(to)), cancellationToken);
     }
 
     public async Task<RevertResult> RevertAsync(
@@ -161,17 +161,22 @@ internal sealed class HistoryClient(ClientContext context, RequestRunner runner)
         ApplyAsync(
             KeyRange.Prefix(prefix),
             new RevertRequest(To: null, options?.UnchangedSince, revision),
-            revision - 1,
+            to: revision - 1,
             options,
             cancellationToken
         );
 
     /// <summary>The moment of a read's options, with an age turned into a time; null for none.</summary>
     /// <exception cref="ArgumentException">The options have a revision too.</exception>
-    public Moment? MomentOf(Moment? at, long? revision) =>
-        at is not null && revision is not null
-            ? throw new ArgumentException("Set either Revision or At, not both.")
-            : Fix(at);
+    public Moment? MomentOf(Moment? at, long? revision)
+    {
+        if (at is not null && revision is not null)
+        {
+            throw new ArgumentException("Set either Revision or At, not both.");
+        }
+
+        return ToAbsolute(at);
+    }
 
     private static RequestTarget RevertTarget(KeyRange range)
     {
@@ -221,7 +226,8 @@ internal sealed class HistoryClient(ClientContext context, RequestRunner runner)
 
     private async Task<RevertResult> PreviewAsync(RequestTarget target, CancellationToken caller) =>
         ToResult(
-            await GetAsync("revert-preview", target, ReadConsistency.Linearizable, 0, caller).ConfigureAwait(false),
+            await GetAsync("revert-preview", target, ReadConsistency.Linearizable, minRevision: 0, caller)
+                .ConfigureAwait(false),
             isApplied: false
         );
 
@@ -256,7 +262,7 @@ internal sealed class HistoryClient(ClientContext context, RequestRunner runner)
     /// <summary>
     /// Turns an age into a time by this machine's clock, because a node's clock may be the one that is wrong.
     /// </summary>
-    private Moment? Fix(Moment? moment) => moment?.Fix(context.Options.TimeProvider.GetUtcNow());
+    private Moment? ToAbsolute(Moment? moment) => moment?.Fix(context.Options.TimeProvider.GetUtcNow());
 
     /// <param name="minRevision">
     /// The revision of earlier pages, which another node may lack in a stale read; 0 for the first page.

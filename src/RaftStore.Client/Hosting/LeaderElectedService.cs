@@ -121,6 +121,7 @@ internal sealed class LeaderElectedService(
             LeaderLog.Lost(_log, name);
         }
 
+        // Stop the service in the order in which a host would, and wait until its work has really ended.
         await StepAsync(ended.CancelAsync).ConfigureAwait(false);
         await StepAsync(() => (service as IHostedLifecycleService)?.StoppingAsync(_hostGaveUp.Token))
             .ConfigureAwait(false);
@@ -135,7 +136,7 @@ internal sealed class LeaderElectedService(
         return failure is null;
 
         // Check the source tokens too, because a linked token is cancelled slightly later than its sources.
-        bool IsOver() =>
+        bool HasTermEnded() =>
             ended.IsCancellationRequested
             || shutdown.IsCancellationRequested
             || leadership.Lost.IsCancellationRequested;
@@ -148,7 +149,7 @@ internal sealed class LeaderElectedService(
             {
                 await Task.Run(() => step() ?? Task.CompletedTask, CancellationToken.None).ConfigureAwait(false);
             }
-            catch (OperationCanceledException) when (IsOver())
+            catch (OperationCanceledException) when (HasTermEnded())
             {
                 // A service normally stops by throwing OperationCanceledException.
             }
@@ -156,7 +157,8 @@ internal sealed class LeaderElectedService(
             {
                 if (e != failure)
                 {
-                    LeaderLog.ServiceFailed(_log, name, failure = e);
+                    failure = e;
+                    LeaderLog.ServiceFailed(_log, name, e);
                 }
             }
         }

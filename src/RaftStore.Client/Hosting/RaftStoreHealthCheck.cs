@@ -9,6 +9,9 @@ namespace RaftStore.Client.Hosting;
 /// </summary>
 internal sealed class RaftStoreHealthCheck(IRaftStoreClient client, TimeSpan timeout, TimeProvider time) : IHealthCheck
 {
+    /// <summary>The client without its key prefix; null for another implementation, such as a fake.</summary>
+    private RaftStoreClient? RealClient => ((client as ScopedClient)?.Parent ?? client) as RaftStoreClient;
+
     public async Task<HealthCheckResult> CheckHealthAsync(
         HealthCheckContext context,
         CancellationToken cancellationToken = default
@@ -23,7 +26,7 @@ internal sealed class RaftStoreHealthCheck(IRaftStoreClient client, TimeSpan tim
         try
         {
             revision = await client.GetRevisionAsync(either.Token).ConfigureAwait(false);
-            return ((client as ScopedClient)?.Parent ?? client) is RaftStoreClient { Maintenance: var maintenance }
+            return RealClient is { Maintenance: var maintenance }
                 ? Rate(
                     await maintenance.ClusterAsync(cancellationToken: either.Token).ConfigureAwait(false),
                     revision.Value
@@ -71,8 +74,7 @@ internal sealed class RaftStoreHealthCheck(IRaftStoreClient client, TimeSpan tim
         {
             (RaftStoreException { IsTransient: false } or RaftStoreException { IsDenied: true }, _) =>
                 $"RaftStore refused the request: {failure.Message}",
-            _ when (((client as ScopedClient)?.Parent ?? client) as RaftStoreClient)?.OutageCause is { } cause =>
-                $"RaftStore cannot be used: {cause}.",
+            _ when RealClient?.OutageCause is { } cause => $"RaftStore cannot be used: {cause}.",
             (RaftStoreException { Status: null, Code: RaftStoreErrorCode.Unavailable }, _) => failure.Message,
             (_, RaftStoreConnectionState.Disconnected or RaftStoreConnectionState.Connecting) =>
                 "No node of RaftStore responds.",

@@ -44,6 +44,7 @@ internal static class GetBatchJson
         while (json.Read())
         {
             if (
+                // The two reads move past the start of the array, to its first item or to its end.
                 json is { TokenType: JsonTokenType.PropertyName, CurrentDepth: ItemsDepth }
                 && json.ValueTextEquals("items"u8)
                 && json.Read()

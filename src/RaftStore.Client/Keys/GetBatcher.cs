@@ -52,8 +52,13 @@ internal sealed class GetBatcher(
     private readonly object _gate = new();
     private readonly Queue<Waiter> _queue = [];
     private int _inFlight;
+
+    /// <summary>When the latest request in flight was sent.</summary>
     private TimeSpan _sentAt;
+
+    /// <summary>When a batch last succeeded.</summary>
     private TimeSpan _servedAt;
+
     private TimeSpan _pausedUntil;
 
     public async Task<StoreEntry?> GetAsync(ByteSequence key, CancellationToken caller)
@@ -69,11 +74,13 @@ internal sealed class GetBatcher(
             }
         }
 
+        // Send this get by itself: it was not queued, its batch failed, or the caller has cancelled.
         StoreEntry? entry = null;
         try
         {
-            return entry = await send(key, ClientContext.Max(Left(startedAt), AttemptTimeoutMonitor.Tick), caller)
-                .ConfigureAwait(false);
+            TimeSpan timeout = ClientContext.Max(TimeLeft(startedAt), AttemptTimeoutMonitor.Tick);
+            entry = await send(key, timeout, caller).ConfigureAwait(false);
+            return entry;
         }
         finally
         {
@@ -88,7 +95,7 @@ internal sealed class GetBatcher(
     /// The time that a get has left. As in the <see cref="CallQueue"/>, waiting does not count while the batches ahead
     /// succeed.
     /// </summary>
-    private TimeSpan Left(TimeSpan startedAt) =>
+    private TimeSpan TimeLeft(TimeSpan startedAt) =>
         context.Options.Timeout - (context.Now - ClientContext.Max(startedAt, _servedAt));
 
     /// <param name="early">A batch to send now; null for none.</param>
@@ -199,7 +206,7 @@ internal sealed class GetBatcher(
 
             // Give the batch only half of the remaining timeout, to leave time for sending the gets separately if it
             // fails.
-            TimeSpan timeout = Left(batch[0].StartedAt) / 2;
+            TimeSpan timeout = TimeLeft(batch[0].StartedAt) / 2;
             ApiResponse response = await runner
                 .RunAsync(request, timeout, CancellationToken.None)
                 .ConfigureAwait(false);

@@ -125,6 +125,7 @@ internal sealed class KeyUpdater
 
     private sealed class KeySemaphore() : SemaphoreSlim(1)
     {
+        /// <summary>The number of updates of this key that are running or waiting.</summary>
         public int Users { get; set; }
     }
 }

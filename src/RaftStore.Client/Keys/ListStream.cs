@@ -52,14 +52,17 @@ internal static class ListStream
             revision ??= head.Revision;
             (string? Text, bool IsBroken) line = default;
 
-            // If the node behind a proxy dies, the response may end in the middle of a line without any error.
+            // If the node behind a proxy dies, the response may end in the middle of a line without any error. So count
+            // down the entries that the node has announced, if it has.
             long? missing = head.Number("RaftStore-Count");
-            while (
-                count != options.Limit
-                && (line = await ReadLineAsync(runner, body, caller).ConfigureAwait(false)).Text is { } text
-                && (missing is null || text.EndsWith('}'))
-            )
+            while (count != options.Limit)
             {
+                line = await ReadLineAsync(runner, body, caller).ConfigureAwait(false);
+                if (line.Text is not { } text || (missing is not null && !text.EndsWith('}')))
+                {
+                    break;
+                }
+
                 missing--;
                 last = Parse(text, head);
                 page.Add(last);
@@ -74,7 +77,8 @@ internal static class ListStream
                 }
             }
 
-            if (count == options.Limit || !(line.IsBroken || missing > 0))
+            bool wasCutShort = line.IsBroken || missing > 0;
+            if (count == options.Limit || !wasCutShort)
             {
                 break;
             }
@@ -101,10 +105,12 @@ internal static class ListStream
     {
         try
         {
-            return
+            if (
                 line.StartsWith("{\"error\":", StringComparison.Ordinal)
                 && JsonSerializer.Deserialize(line, ApiJson.Default.ErrorLine) is { Error: var error }
-                ? throw new RaftStoreException(
+            )
+            {
+                throw new RaftStoreException(
                     ErrorCodes.Of(error.Status, error.Type),
                     WriteOutcome.NotApplied,
                     RaftStoreException.Describe(error.Status, error.Title, error.Detail, head.Endpoint)
@@ -114,11 +120,12 @@ internal static class ListStream
                     Type = error.Type,
                     Detail = error.Detail,
                     Endpoint = head.Endpoint,
-                }
-                : StoreEntry.Of(
-                    JsonSerializer.Deserialize(line, ApiJson.Default.KvItem)
-                        ?? throw new JsonException("an item is null")
-                );
+                };
+            }
+
+            return StoreEntry.Of(
+                JsonSerializer.Deserialize(line, ApiJson.Default.KvItem) ?? throw new JsonException("an item is null")
+            );
         }
         catch (JsonException e)
         {

@@ -16,6 +16,7 @@ namespace RaftStore.Client;
 /// "sold").Else().Get("stock").CommitAsync();</c></example>
 public sealed class TxnBuilder
 {
+    // The HTTP API's names, in the order of TxnCompareTarget and TxnOperator.
     private static readonly string[] Fields = ["version", "createRevision", "modRevision"];
     private static readonly string[] Operators = ["=", "!=", "<", ">"];
 
@@ -55,10 +56,12 @@ public sealed class TxnBuilder
     public TxnBuilder Fenced(Fence fence)
     {
         ArgumentNullException.ThrowIfNull(fence);
-        _outermost.Fence =
-            (_outermost.Fence ?? fence) == fence
-                ? fence
-                : throw new InvalidOperationException("A transaction can have only one fence.");
+        if (_outermost.Fence is not null && _outermost.Fence != fence)
+        {
+            throw new InvalidOperationException("A transaction can have only one fence.");
+        }
+
+        _outermost.Fence = fence;
         return this;
     }
 
@@ -67,10 +70,12 @@ public sealed class TxnBuilder
     public TxnBuilder WithIdempotencyKey(string key)
     {
         ArgumentNullException.ThrowIfNull(key);
-        _outermost.IdempotencyKey =
-            (_outermost.IdempotencyKey ?? key) == key
-                ? key
-                : throw new InvalidOperationException("A transaction can have only one idempotency key.");
+        if (_outermost.IdempotencyKey is not null && _outermost.IdempotencyKey != key)
+        {
+            throw new InvalidOperationException("A transaction can have only one idempotency key.");
+        }
+
+        _outermost.IdempotencyKey = key;
         return this;
     }
 
@@ -132,7 +137,12 @@ public sealed class TxnBuilder
     /// <exception cref="InvalidOperationException">The transaction already has an <c>Else</c> branch.</exception>
     public TxnBuilder Else()
     {
-        _isElse = !_isElse ? true : throw new InvalidOperationException("A transaction can have only one Else.");
+        if (_isElse)
+        {
+            throw new InvalidOperationException("A transaction can have only one Else.");
+        }
+
+        _isElse = true;
         return this;
     }
 
@@ -206,6 +216,8 @@ public sealed class TxnBuilder
         ArgumentNullException.ThrowIfNull(build);
         TxnBuilder nested = new(_client, _outermost);
         build(nested);
+
+        // The nested builder has already reported its writes to the outermost one.
         return Add(new(Txn: nested.ToRequest()), writes: false);
     }
 

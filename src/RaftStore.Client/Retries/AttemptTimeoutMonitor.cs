@@ -30,6 +30,8 @@ internal sealed class AttemptTimeoutMonitor
     private TimeSpan _period = Timeout.InfiniteTimeSpan;
     private TimeSpan _suspiciousUntil;
     private int _isTicking;
+
+    // Closing ends all calls except those that release locks and sessions. Closed ends those too.
     private volatile bool _isClosing;
     private bool _isClosed;
 
@@ -135,7 +137,8 @@ internal sealed class AttemptTimeoutMonitor
             lock (_running)
             {
                 bool isBusy = now < _suspiciousUntil || _running.Any(attempt => !IsOpenEnded(attempt));
-                SetPeriod(isBusy ? Tick : wanted ?? (_running.Count > 0 ? IdleTick : Timeout.InfiniteTimeSpan));
+                TimeSpan idlePeriod = _running.Count > 0 ? IdleTick : Timeout.InfiniteTimeSpan;
+                SetPeriod(isBusy ? Tick : wanted ?? idlePeriod);
             }
         }
         finally
@@ -161,10 +164,19 @@ internal sealed class AttemptTimeoutMonitor
                 }
 
                 isStalled |= isOld && !IsOpenEnded(attempt);
-                if (
-                    !attempt.IsCancellationRequested
-                    && (now >= attempt.Limit || (isOld && (attempt.IsMoved = ShouldMove(attempt))))
-                )
+                if (attempt.IsCancellationRequested)
+                {
+                    continue;
+                }
+
+                bool mustEnd = now >= attempt.Limit;
+                if (!mustEnd && isOld)
+                {
+                    mustEnd = ShouldMove(attempt);
+                    attempt.IsMoved = mustEnd;
+                }
+
+                if (mustEnd)
                 {
                     // CancelAsync runs the cancellation callbacks on the thread pool, not under this lock.
                     _ = ClientRuntime.CancelAsync(attempt);
@@ -175,6 +187,7 @@ internal sealed class AttemptTimeoutMonitor
         }
     }
 
+    /// <summary>True for a stream or a lock wait, which may take long without being stalled.</summary>
     private static bool IsOpenEnded(CallAttempt attempt) =>
         attempt.IsStreaming || attempt.Call.Request.Wait > TimeSpan.Zero;
 

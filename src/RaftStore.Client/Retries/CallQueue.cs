@@ -30,6 +30,9 @@ internal sealed class CallQueue(ClientContext context, AttemptTimeoutMonitor mon
     /// </summary>
     private const int MaxWaitTimeouts = 6;
 
+    /// <summary>A waiting call gives up when only its timeout divided by this is left.</summary>
+    private const int GiveUpDivisor = 8;
+
     /// <summary>
     /// After this long without a response, the connection may have been closed, so the queue starts slowly again.
     /// </summary>
@@ -133,7 +136,7 @@ internal sealed class CallQueue(ClientContext context, AttemptTimeoutMonitor mon
         {
             // Give up a little early. A write that is sent just before its deadline would only end with an unknown
             // outcome.
-            TimeSpan limit = call.Deadline - (timeout / 8);
+            TimeSpan limit = call.Deadline - (timeout / GiveUpDivisor);
             if (context.Now >= limit || call.Caller.IsCancellationRequested || monitor.HasEnded(call))
             {
                 waiter.TrySetResult(false);
@@ -147,11 +150,10 @@ internal sealed class CallQueue(ClientContext context, AttemptTimeoutMonitor mon
             wait.End();
             lock (_waiters)
             {
-                call.Deadline =
-                    ClientContext.Min(
-                        ClientContext.Max(queuedAt, _servedAt),
-                        queuedAt + (timeout * (MaxWaitTimeouts - 1))
-                    ) + timeout;
+                // The timeout restarts whenever a call ahead gets its response.
+                TimeSpan restartedAt = ClientContext.Max(queuedAt, _servedAt);
+                TimeSpan lastRestart = queuedAt + (timeout * (MaxWaitTimeouts - 1));
+                call.Deadline = ClientContext.Min(restartedAt, lastRestart) + timeout;
             }
         }
 

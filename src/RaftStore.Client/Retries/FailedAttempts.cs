@@ -49,7 +49,11 @@ internal sealed class FailedAttempts
             SlowestRefusal = response.Elapsed;
         }
 
-        if (response.Status == 429 && response.RetryAfter() is { } delay && !(RetryAfterThisRound >= delay))
+        if (
+            response.Status == 429
+            && response.RetryAfter() is { } delay
+            && (RetryAfterThisRound is null || delay > RetryAfterThisRound)
+        )
         {
             RetryAfterThisRound = delay;
         }

@@ -9,13 +9,25 @@ namespace RaftStore.Client;
 /// or have an idempotency key. A write that is unsafe to repeat is retried only if the node reported "not applied", or
 /// if nothing was sent.
 /// </summary>
-/// <remarks>Thread-safe.</remarks>
+/// <remarks>
+/// Thread-safe. A call is one request with all its attempts. It waits in the queue of its <see cref="CallLane"/>, gets
+/// its credentials and idempotency key, and is then sent to one node at a time. The key normally comes from the
+/// client's <see cref="WriteSession"/>.
+/// </remarks>
 internal sealed class RequestRunner : IAsyncDisposable
 {
     /// <summary>
     /// The slowest expected upload rate. Each attempt gets enough extra time to upload its body at that rate.
     /// </summary>
     private const double BodyBytesPerSecond = 256 << 10;
+
+    /// <summary>An attempt's timeout doubles after each of the call's timeouts, at most this many times.</summary>
+    private const int MaxTimeoutDoublings = 10;
+
+    /// <summary>
+    /// A call repeats a failed shared request for a session only if more than 1/8 of the timeout is left.
+    /// </summary>
+    private const int SessionRetryDivisor = 8;
 
     /// <summary>
     /// How long the first call waits for the member list if only one endpoint is configured. The member list lets later
@@ -53,7 +65,10 @@ internal sealed class RequestRunner : IAsyncDisposable
     private readonly Dictionary<CallLane, CallQueue> _queues;
     private readonly RetryBudget _budget;
     private readonly object _gate = new();
+
+    /// <summary>New writes wait for this task; see <see cref="HoldWritesUntil"/>. It never fails.</summary>
     private volatile Task _writeBarrier = Task.CompletedTask;
+
     private volatile bool _hasStartedDiscovery;
 
     public RequestRunner(ClientContext context)
@@ -115,6 +130,7 @@ internal sealed class RequestRunner : IAsyncDisposable
     {
         lock (_gate)
         {
+            // The continuation observes the task's exception, and succeeds either way.
             _writeBarrier = Task.WhenAll(_writeBarrier, ClientRuntime.After(task, static ended => ended.Exception));
         }
     }
@@ -201,11 +217,11 @@ internal sealed class RequestRunner : IAsyncDisposable
                     ? new NodeEndpoint(request.OnlyEndpoint!, isSeed: true)
                     : next ?? Endpoints.First(request);
                 call.Node = node;
-                CallAttempt attempt = _monitor.Begin(call, isDirect ? null : node, LimitOf(call, retries));
+                CallAttempt attempt = _monitor.Begin(call, isDirect ? null : node, AttemptDeadline(call, retries));
                 call.Attempts++;
                 AttemptResult result = await _transport.SendAsync(node, attempt).ConfigureAwait(false);
                 Observe(attempt, result);
-                if (result.Response is { } final && IsFinal(call, final) && !MayRenew(call, final, retries))
+                if (result.Response is { } final && IsFinal(call, final) && !TryRenew(call, final, retries))
                 {
                     if (retries is { HasUsedBudget: true })
                     {
@@ -225,7 +241,7 @@ internal sealed class RequestRunner : IAsyncDisposable
         catch (Exception e)
         {
             error = e is RaftStoreException failure ? failure.Code.ToString() : e.GetType().Name;
-            if (request.OnlyEndpoint is null && Explain(e) is { } explained)
+            if (request.OnlyEndpoint is null && BlameCertificate(e) is { } explained)
             {
                 throw explained;
             }
@@ -260,27 +276,34 @@ internal sealed class RequestRunner : IAsyncDisposable
     /// node with a full disk refuses a retry without looking up the earlier attempt's result, but another node may
     /// return that result.
     /// </summary>
-    private static bool IsFinal(ClientCall call, ApiResponse response) =>
-        response.IsSuccess
-        || (
-            call.MustNotRepeat
-                ? !(
-                    (response.Status is 429 or 503 || response.IsOfAnotherCluster)
-                    && response.Problem.Outcome == "not-applied"
-                )
-                : !(
-                    response.Status is 408 or 429 or (>= 500 and not 507)
-                    || response.IsOfAnotherCluster
-                    || (response.Status == 507 && call.Outcome == WriteOutcome.Unknown)
-                )
-        );
+    private static bool IsFinal(ClientCall call, ApiResponse response)
+    {
+        if (response.IsSuccess)
+        {
+            return true;
+        }
+
+        if (call.MustNotRepeat)
+        {
+            bool isSafeToRetry =
+                (response.Status is 429 or 503 || response.IsOfAnotherCluster)
+                && response.Problem.Outcome == "not-applied";
+            return !isSafeToRetry;
+        }
+
+        bool isWorthRetrying =
+            response.Status is 408 or 429 or (>= 500 and not 507)
+            || response.IsOfAnotherCluster
+            || (response.Status == 507 && call.Outcome == WriteOutcome.Unknown);
+        return !isWorthRetrying;
+    }
 
     /// <summary>
     /// Whether to retry with new credentials or a new session. The server does not recognize a retried write that has
     /// other credentials or another session. Such a retry is therefore allowed only if the write is idempotent or was
     /// certainly not applied.
     /// </summary>
-    private bool MayRenew(ClientCall call, ApiResponse response, RetrySchedule? retries) =>
+    private bool TryRenew(ClientCall call, ApiResponse response, RetrySchedule? retries) =>
         response.Code switch
         {
             RaftStoreErrorCode.Unauthenticated or RaftStoreErrorCode.Forbidden => !call.Request.IsAnonymous
@@ -297,7 +320,7 @@ internal sealed class RequestRunner : IAsyncDisposable
     /// Blames an outage on a certificate, which the call's own attempts may not show; null if no certificate is the
     /// cause.
     /// </summary>
-    private RaftStoreException? Explain(Exception error)
+    private RaftStoreException? BlameCertificate(Exception error)
     {
         if (
             error
@@ -336,7 +359,7 @@ internal sealed class RequestRunner : IAsyncDisposable
     private Task BarrierOf(ClientCall call) =>
         call is { Attempts: 0, Request: { IsWrite: true, IsAnonymous: false } } ? _writeBarrier : Task.CompletedTask;
 
-    private bool NeedsKey(ClientCall call) =>
+    private bool NeedsIdempotencyKey(ClientCall call) =>
         call is { IdempotencyKey: null, Request: { IsWrite: true, UsesSession: true } } && _context.Options.ExactlyOnce;
 
     /// <summary>Sets a call's credentials and idempotency key, if both are available without waiting.</summary>
@@ -345,7 +368,8 @@ internal sealed class RequestRunner : IAsyncDisposable
         ApiRequest request = call.Request;
         if (!request.IsAnonymous)
         {
-            if ((call.Credentials ??= _credentials.GetAsync()) is not { IsCompletedSuccessfully: true } credentials)
+            call.Credentials ??= _credentials.GetAsync();
+            if (call.Credentials is not { IsCompletedSuccessfully: true } credentials)
             {
                 return false;
             }
@@ -353,20 +377,21 @@ internal sealed class RequestRunner : IAsyncDisposable
             call.Authorization = credentials.Result?.Authorization;
         }
 
-        if (
-            (request.OnlyEndpoint is null && !(_cluster.IsVerified && _hasStartedDiscovery && !Restores.IsSwitching))
-            || !BarrierOf(call).IsCompleted
-        )
+        bool mustWaitForCluster =
+            request.OnlyEndpoint is null && (!_cluster.IsVerified || !_hasStartedDiscovery || Restores.IsSwitching);
+        if (mustWaitForCluster || !BarrierOf(call).IsCompleted)
         {
             return false;
         }
 
-        if (NeedsKey(call) && _sessions.Current is { } session)
+        if (NeedsIdempotencyKey(call) && _sessions.Current is { } session)
         {
-            call.IdempotencyKey = (call.SessionWrite = session.Begin()).Value.Key;
+            SessionWrite write = session.Begin();
+            call.SessionWrite = write;
+            call.IdempotencyKey = write.Key;
         }
 
-        return !NeedsKey(call);
+        return !NeedsIdempotencyKey(call);
     }
 
     /// <summary>
@@ -379,11 +404,9 @@ internal sealed class RequestRunner : IAsyncDisposable
 
         // This call may be waiting for another request that times out at the same moment. Wait slightly past this
         // call's deadline, to report the other request's more specific error.
-        CallAttempt wait = _monitor.Begin(
-            call,
-            node: null,
-            call.Deadline + (NeedsKey(call) || !barrier.IsCompleted ? 2 * AttemptTimeoutMonitor.Tick : TimeSpan.Zero)
-        );
+        bool awaitsOtherRequest = NeedsIdempotencyKey(call) || !barrier.IsCompleted;
+        TimeSpan grace = awaitsOtherRequest ? 2 * AttemptTimeoutMonitor.Tick : TimeSpan.Zero;
+        CallAttempt wait = _monitor.Begin(call, node: null, call.Deadline + grace);
         try
         {
             call.Authorization = call.Credentials is { } credentials
@@ -397,7 +420,7 @@ internal sealed class RequestRunner : IAsyncDisposable
             }
 
             await barrier.WaitAsync(wait.Token).ConfigureAwait(false);
-            if (NeedsKey(call))
+            if (NeedsIdempotencyKey(call))
             {
                 call.SessionWrite = (await OpenSessionAsync(call, wait.Token).ConfigureAwait(false))?.Begin();
                 call.IdempotencyKey = call.SessionWrite?.Key ?? _sessions.TakeSpareKey();
@@ -448,7 +471,10 @@ internal sealed class RequestRunner : IAsyncDisposable
                 return await opening.WaitAsync(cancellationToken).ConfigureAwait(false);
             }
             catch (RaftStoreException e)
-                when (isShared && e.IsTransient && call.Deadline - _context.Now > _context.Options.Timeout / 8)
+                when (isShared
+                    && e.IsTransient
+                    && call.Deadline - _context.Now > _context.Options.Timeout / SessionRetryDivisor
+                )
             {
                 // This call shared an earlier call's request for a session, and that request failed. This call has
                 // enough time left to request a session itself.
@@ -460,16 +486,13 @@ internal sealed class RequestRunner : IAsyncDisposable
     /// Returns the deadline of an attempt. <see cref="CallAttempt.BeginSending"/> extends it for a write that must not
     /// be repeated.
     /// </summary>
-    private TimeSpan LimitOf(ClientCall call, RetrySchedule? retries)
+    private TimeSpan AttemptDeadline(ClientCall call, RetrySchedule? retries)
     {
         ApiRequest request = call.Request;
-        TimeSpan timeout =
-            (
-                ClientContext.Min(_context.Options.AttemptTimeout, request.AttemptTimeout)
-                * (1 << Math.Min(retries?.Timeouts ?? 0, 10))
-            )
-            + TimeSpan.FromSeconds(request.Body.Length / BodyBytesPerSecond)
-            + request.Wait;
+        TimeSpan firstTimeout = ClientContext.Min(_context.Options.AttemptTimeout, request.AttemptTimeout);
+        int growth = 1 << Math.Min(retries?.Timeouts ?? 0, MaxTimeoutDoublings);
+        TimeSpan uploadTime = TimeSpan.FromSeconds(request.Body.Length / BodyBytesPerSecond);
+        TimeSpan timeout = (firstTimeout * growth) + uploadTime + request.Wait;
         return ClientContext.Min(_context.Now + timeout, call.Deadline);
     }
 
@@ -561,7 +584,7 @@ internal sealed class RequestRunner : IAsyncDisposable
         (NodeEndpoint? next, TimeSpan delay) = retries.Next(failures, attempt.IsMoved);
         await DelayAsync(call, delay).ConfigureAwait(false);
 
-        // A call that moves to a better node takes load off the old one, so it needs no token.
+        // A call that moves to a better node takes load off the old one, so it does not use the retry budget.
         while (!attempt.IsMoved && retries.Throttle(failures) is { } pause)
         {
             await DelayAsync(call, pause).ConfigureAwait(false);

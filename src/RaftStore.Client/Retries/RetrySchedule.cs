@@ -43,7 +43,7 @@ internal sealed class RetrySchedule(ClientContext context, EndpointSet endpoints
 
         _unreachableRounds = failures.AllUnreachableThisRound ? _unreachableRounds + 1 : 0;
         TimeSpan delay = isMoved ? TimeSpan.Zero : failures.RetryAfterThisRound ?? _backoff.Next();
-        if (_unreachableRounds >= context.Options.UnreachableRounds || delay >= left)
+        if ((context.Options.UnreachableRounds is { } maxRounds && _unreachableRounds >= maxRounds) || delay >= left)
         {
             throw failures.GiveUp(call);
         }
@@ -81,13 +81,17 @@ internal sealed class RetrySchedule(ClientContext context, EndpointSet endpoints
         TimeSpan left = call.Deadline - context.Now;
         if (call.Request.IsWrite && !failures.MayHaveBeenReceived)
         {
-            // A long write's extra time is for learning its outcome, and not for outlasting refusals.
+            // A long write's extra time is only for learning its outcome, so it does not count while nodes refuse the
+            // write.
             left -= call.Request.Wait;
         }
 
-        return left > TimeSpan.Zero && (!call.MustNotRepeat || IsTimeFor(failures.SlowestRefusal, left))
-            ? left
-            : throw failures.GiveUp(call);
+        if (left <= TimeSpan.Zero || (call.MustNotRepeat && !IsTimeFor(failures.SlowestRefusal, left)))
+        {
+            throw failures.GiveUp(call);
+        }
+
+        return left;
     }
 
     private NodeEndpoint? TakeNext()
@@ -117,6 +121,16 @@ internal sealed class RetrySchedule(ClientContext context, EndpointSet endpoints
     /// before it refuses a write. A refused write is known to be "not applied", but if its retry timed out, the outcome
     /// would become "unknown".
     /// </summary>
-    private bool IsTimeFor(TimeSpan? slowestRefusal, TimeSpan left) =>
-        slowestRefusal is not { } slowest || left > (slowest * 1.25) + (context.Options.Timeout / 8);
+    private bool IsTimeFor(TimeSpan? slowestRefusal, TimeSpan left)
+    {
+        if (slowestRefusal is not { } slowest)
+        {
+            return true;
+        }
+
+        // Allow for a refusal that is a quarter slower, and keep an eighth of the call's timeout in reserve.
+        TimeSpan nextRefusal = slowest * 1.25;
+        TimeSpan reserve = context.Options.Timeout / 8;
+        return left > nextRefusal + reserve;
+    }
 }

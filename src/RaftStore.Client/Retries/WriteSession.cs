@@ -24,11 +24,20 @@ internal sealed class WriteSession(long id)
     /// </summary>
     private const int WritesPerAck = 16;
 
+    /// <summary>The sequence numbers of ended writes above <see cref="_endedUpTo"/>. Also the lock.</summary>
     private readonly HashSet<long> _endedEarly = [];
+
+    /// <summary>The sequence number of the latest write.</summary>
     private long _last;
+
+    /// <summary>All writes up to this one have ended, so they may be acknowledged.</summary>
     private long _endedUpTo;
+
+    // The latest acknowledgement that was sent, and the highest that is known to have arrived.
     private long _sentAck;
     private long _confirmedAck;
+
+    /// <summary>The highest write that ended without a confirmation.</summary>
     private long _lastInDoubt;
 
     public long Id => id;

@@ -1,8 +1,8 @@
 namespace RaftStore.Client;
 
 /// <summary>
-/// Opens the client's session at its first write, and a new one after a long pause or a refusal. The server refuses a
-/// session that was revoked, or that belongs to another account because the credentials have changed.
+/// Opens the client's <see cref="WriteSession"/> at its first write, and a new one after a long pause or a refusal. The
+/// server refuses a session that was revoked, or that belongs to another account because the credentials have changed.
 /// </summary>
 /// <remarks>Thread-safe.</remarks>
 internal sealed class WriteSessionProvider(ClientContext context, RequestRunner runner)
@@ -31,7 +31,10 @@ internal sealed class WriteSessionProvider(ClientContext context, RequestRunner 
     private const int MaxSpareKeys = 256;
 
     private readonly object _gate = new();
+
+    /// <summary>The latest request for a session, running or finished.</summary>
     private Task<WriteSession?>? _opening;
+
     private volatile WriteSession? _current;
     private TimeSpan _refusedUntil;
     private long _spareKeys;
@@ -53,7 +56,12 @@ internal sealed class WriteSessionProvider(ClientContext context, RequestRunner 
         lock (_gate)
         {
             isShared = _opening is { IsCompleted: false } || Current is not null || context.Now < _refusedUntil;
-            return _opening = isShared ? _opening! : ClientRuntime.Run(RequestAsync);
+            if (!isShared)
+            {
+                _opening = ClientRuntime.Run(RequestAsync);
+            }
+
+            return _opening!;
         }
     }
 
@@ -62,7 +70,7 @@ internal sealed class WriteSessionProvider(ClientContext context, RequestRunner 
     /// keys have been used. A write without an idempotency key is not retried if its outcome is unknown.
     /// </summary>
     public string? TakeSpareKey() =>
-        Interlocked.Increment(ref _spareKeys) <= MaxSpareKeys ? ClientRuntime.UniqueHex(32) : null;
+        Interlocked.Increment(ref _spareKeys) <= MaxSpareKeys ? ClientRuntime.UniqueHex(digits: 32) : null;
 
     /// <summary>Stops using a session that the server has refused.</summary>
     public void Forget(WriteSession session)

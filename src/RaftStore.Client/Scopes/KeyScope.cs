@@ -32,6 +32,7 @@ internal sealed class KeyScope(string prefix)
             return KeyRange.Prefix(Add(range.Start));
         }
 
+        // A single zero byte is the lowest key.
         return KeyRange.Between(
             Add(range.Start.IsEmpty ? "\0" : range.Start),
             range.End.IsEmpty ? _all.End : Add(range.End)

@@ -94,8 +94,11 @@ public static class RaftStoreTypedExtensions
             .ConfigureAwait(false);
         return written.With(value);
 
-        ByteSequence Update(StoreEntry? old) =>
-            serializer.Serialize(value = update(old is null ? default : old.As<T>(serializer).Value));
+        ByteSequence Update(StoreEntry? old)
+        {
+            value = update(old is null ? default : old.As<T>(serializer).Value);
+            return serializer.Serialize(value);
+        }
     }
 
     /// <summary>Reads all keys with a prefix into memory, as of one revision.</summary>

@@ -108,7 +108,7 @@ internal sealed class AcceptedTlsStream : SequentialStream
     {
         await WaitUntilAcceptedAsync(cancellationToken).ConfigureAwait(false);
 
-        // The handler waits for data with an empty buffer.
+        // The handler may pass an empty buffer, only to wait for data. The first byte is then kept for the next read.
         _isAccepted = _firstByte.AsSpan().TryCopyTo(buffer.Span);
         return _isAccepted ? 1 : 0;
     }

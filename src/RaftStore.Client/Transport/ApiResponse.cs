@@ -13,6 +13,9 @@ internal sealed class ApiResponse(ClientCall call, NodeEndpoint node, HttpRespon
     /// </summary>
     public const string ClusterHeader = "RaftStore-Cluster";
 
+    /// <summary>A Retry-After of an hour or more is ignored.</summary>
+    private const long RetryAfterLimitSeconds = 3600;
+
     private ProblemResponse? _problem;
 
     public int Status => (int)message.StatusCode;
@@ -132,7 +135,7 @@ internal sealed class ApiResponse(ClientCall call, NodeEndpoint node, HttpRespon
 
     /// <summary>The delay that the server asks for before the next attempt.</summary>
     public TimeSpan? RetryAfter() =>
-        Number("Retry-After") is { } seconds and < 3600 ? TimeSpan.FromSeconds(seconds) : null;
+        Number("Retry-After") is { } seconds and < RetryAfterLimitSeconds ? TimeSpan.FromSeconds(seconds) : null;
 
     /// <summary>Throws the server's error unless the request succeeded.</summary>
     public ApiResponse EnsureSuccess() => Status is 200 or 202 ? this : throw ToException();

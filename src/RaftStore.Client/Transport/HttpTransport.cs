@@ -26,9 +26,14 @@ internal sealed class HttpTransport : IDisposable
     private readonly ConcurrentDictionary<string, HttpVersionNegotiator> _negotiators = [];
     private readonly CancellationTokenSource _closing = new();
     private readonly CancellationToken _closed;
-    private readonly ConnectionPool _short;
+    private readonly ConnectionPool _shortRequests;
     private readonly ConnectionPool _control;
-    private readonly List<ConnectionPool> _shared = [];
+
+    /// <summary>
+    /// The pools for watches and lock waits: <see cref="_control"/>, and another whenever all are full.
+    /// </summary>
+    private readonly List<ConnectionPool> _longRunningPools = [];
+
     private bool _isDisposed;
 
     public HttpTransport(ClientContext context)
@@ -36,18 +41,18 @@ internal sealed class HttpTransport : IDisposable
         _context = context;
         _closed = _closing.Token;
         context.Options.Tls ??= PemFiles.Read(context.Options);
-        _short = new ConnectionPool(context);
+        _shortRequests = new ConnectionPool(context);
         _control = new ConnectionPool(context);
-        _shared.Add(_control);
+        _longRunningPools.Add(_control);
     }
 
     public void Dispose()
     {
-        lock (_shared)
+        lock (_longRunningPools)
         {
             _isDisposed = true;
-            _shared.ForEach(pool => pool.Dispose());
-            _short.Dispose();
+            _longRunningPools.ForEach(pool => pool.Dispose());
+            _shortRequests.Dispose();
         }
 
         _closing.Cancel();
@@ -81,6 +86,8 @@ internal sealed class HttpTransport : IDisposable
             }
 
             version = negotiated.Version;
+
+            // Over HTTP/1.1, even an empty write needs content, or the handler may resend it; see SendTrackingContent.
             if (!request.Body.IsEmpty || (request.IsWrite && version == HttpVersion.Version11))
             {
                 content = new SendTrackingContent(attempt);
@@ -123,7 +130,7 @@ internal sealed class HttpTransport : IDisposable
                 negotiator!.Forget(negotiation);
             }
 
-            // A user's handler may throw anything, so a write does not take a cancellation for a connect timeout.
+            // A user's handler may throw anything, so for a write, a cancellation does not prove a connect timeout.
             bool mayHaveBeenSent =
                 message is not null
                 || (
@@ -175,7 +182,8 @@ internal sealed class HttpTransport : IDisposable
 
         )
         {
-            if (CheckLength(length += count, limit) == bytes.Length)
+            length += count;
+            if (CheckLength(length, limit) == bytes.Length)
             {
                 Array.Resize(ref bytes, (int)Math.Min(2L * length, Array.MaxLength));
             }
@@ -189,7 +197,7 @@ internal sealed class HttpTransport : IDisposable
         {
             { IsLongRunning: true } => attempt.Pool = EnterPool(),
             { Lane: CallLane.Heartbeats or CallLane.Watches } => _control,
-            _ => _short,
+            _ => _shortRequests,
         };
 
     /// <returns>Null if HTTP/2 is turned off.</returns>
@@ -204,13 +212,13 @@ internal sealed class HttpTransport : IDisposable
 
     private ConnectionPool EnterPool()
     {
-        lock (_shared)
+        lock (_longRunningPools)
         {
             ObjectDisposedException.ThrowIf(_isDisposed, this);
             ConnectionPool? pool;
-            while ((pool = _shared.Find(shared => shared.TryEnter())) is null)
+            while ((pool = _longRunningPools.Find(shared => shared.TryEnter())) is null)
             {
-                _shared.Add(new ConnectionPool(_context));
+                _longRunningPools.Add(new ConnectionPool(_context));
             }
 
             return pool;
@@ -263,8 +271,13 @@ internal sealed class HttpTransport : IDisposable
 
         return message;
 
-        static void Add(HttpHeaders headers, string name, string? value) =>
-            _ = value is not null && headers.TryAddWithoutValidation(name, value);
+        static void Add(HttpHeaders headers, string name, string? value)
+        {
+            if (value is not null)
+            {
+                headers.TryAddWithoutValidation(name, value);
+            }
+        }
     }
 }
 

@@ -68,7 +68,13 @@ internal sealed class TlsReloadingHandler : HttpMessageHandler
     {
         lock (_gate)
         {
-            if (!_isDisposed && _files.Current(_log) is var tls && tls != _current.Tls)
+            if (_isDisposed)
+            {
+                return;
+            }
+
+            SslClientAuthenticationOptions tls = _files.Current(_log);
+            if (tls != _current.Tls)
             {
                 Generation old = _current;
                 _current = Begin(tls);

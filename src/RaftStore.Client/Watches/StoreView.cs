@@ -92,7 +92,8 @@ public sealed class StoreView : IReadOnlyDictionary<ByteSequence, StoreEntry>
             {
                 while (await HasNextAsync(views, hasBegun: view is not null).ConfigureAwait(false))
                 {
-                    yield return view = views.Current;
+                    view = views.Current;
+                    yield return view;
                 }
             }
 
@@ -128,7 +129,8 @@ public sealed class StoreView : IReadOnlyDictionary<ByteSequence, StoreEntry>
         WatchOptions rest = new() { FromRevision = view.Revision + 1, HasBegun = true };
         await foreach (WatchUpdate update in client.WatchAsync(range, rest, caller).ConfigureAwait(false))
         {
-            yield return view = view.After(update);
+            view = view.After(update);
+            yield return view;
         }
     }
 

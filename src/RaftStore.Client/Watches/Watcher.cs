@@ -27,7 +27,7 @@ internal sealed class Watcher(ClientContext context, RequestRunner runner, KeyRa
         [EnumeratorCancellation] CancellationToken caller
     )
     {
-        long from = options.FromRevision ?? await WaitAsync(present!, caller).ConfigureAwait(false) + 1;
+        long from = options.FromRevision ?? (await WaitAsync(present!, caller).ConfigureAwait(false) + 1);
         bool hasBegun = present is not null || options.HasBegun;
         for (NodeEndpoint? broken = null; ; )
         {
@@ -114,7 +114,12 @@ internal sealed class Watcher(ClientContext context, RequestRunner runner, KeyRa
         try
         {
             WatchMessage? next = await events.MoveNextAsync().ConfigureAwait(false) ? events.Current.Data : null;
-            return next is { Resume: > 0 } ? throw Missed(next.Resume) : next;
+            if (next is { Resume: > 0 })
+            {
+                throw Missed(next.Resume);
+            }
+
+            return next;
         }
         catch (IOException)
         {
@@ -130,7 +135,7 @@ internal sealed class Watcher(ClientContext context, RequestRunner runner, KeyRa
     /// Whether a watch waits for this error to end. Nodes that lost their data may form an empty cluster until a backup
     /// is restored.
     /// </summary>
-    private bool Outlasts(RaftStoreException error) =>
+    private bool IsWorthWaitingFor(RaftStoreException error) =>
         error.IsTransient || (error.Code == RaftStoreErrorCode.WrongCluster && context.Cluster.MayFollow);
 
     /// <summary>
@@ -146,24 +151,28 @@ internal sealed class Watcher(ClientContext context, RequestRunner runner, KeyRa
             Lane = CallLane.Watches,
             Avoids = broken,
         };
+        TimeSpan maxOutage = options.MaxOutage ?? TimeSpan.MaxValue;
         for (TimeSpan since = context.Now; ; await runner.PauseAsync(caller).ConfigureAwait(false))
         {
-            TimeSpan left = ClientContext.Max(
-                (options.MaxOutage ?? TimeSpan.MaxValue) - (context.Now - since),
-                AttemptTimeoutMonitor.StallTime
-            );
+            TimeSpan left = ClientContext.Max(maxOutage - (context.Now - since), AttemptTimeoutMonitor.StallTime);
             try
             {
                 ApiResponse head = await runner.RunAsync(request, left, caller).ConfigureAwait(false);
-                if (head.ClusterId is { } id && id != (_cluster ??= id))
+                _cluster ??= head.ClusterId;
+                if (head.ClusterId is { } id && id != _cluster)
                 {
                     using ResponseStream? unread = head.Stream;
                     throw Missed(head.RevisionOrZero + 1, "the cluster was restored from a backup");
                 }
 
-                return head.Stream is null ? throw head.ToException() : head;
+                if (head.Stream is null)
+                {
+                    throw head.ToException();
+                }
+
+                return head;
             }
-            catch (RaftStoreException e) when (hasBegun && Outlasts(e) && !(context.Now - since >= options.MaxOutage))
+            catch (RaftStoreException e) when (hasBegun && IsWorthWaitingFor(e) && context.Now - since < maxOutage)
             {
                 ClientLog.WatchInterrupted(context.Log, (context.Now - since).TotalSeconds, e.Message);
             }

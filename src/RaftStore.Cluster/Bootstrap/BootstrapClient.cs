@@ -61,7 +61,7 @@ internal sealed class BootstrapClient(
 
     // Guarded by _gate.
     private Action<BootstrapStep>? _onCompleted;
-    private bool _isOver = identity is { State: BootstrapPhase.Formed };
+    private bool _isCompleted = identity is { State: BootstrapPhase.Formed };
     private bool _isStopped;
     private string _detail = "";
     private string _loggedDetail = "";
@@ -112,7 +112,7 @@ internal sealed class BootstrapClient(
         lock (_gate)
         {
             _onCompleted = onCompleted;
-            Drive();
+            AdvanceProtocol();
             foreach (Member other in _protocol.Others)
             {
                 AsyncResetEvent changed = new(environment.Supervisor);
@@ -129,7 +129,7 @@ internal sealed class BootstrapClient(
         lock (_gate)
         {
             if (
-                _isOver
+                _isCompleted
                 && !status.IsFormed
                 && status.Cluster == ClusterId.None
                 && _unknownSenders.TryPass(environment.NowMs, out _)
@@ -143,7 +143,7 @@ internal sealed class BootstrapClient(
                 throw new HandshakeException("this bootstrap attempt has ended");
             }
 
-            Take(status);
+            ReceiveStatus(status);
             return BootstrapCodec.Encode(_protocol.ResponseTo(status));
         }
     }
@@ -167,11 +167,11 @@ internal sealed class BootstrapClient(
     private void WakeDiallers() => _changes.ForEach(changed => changed.Set());
 
     /// <summary>The caller must hold <see cref="_gate"/>.</summary>
-    private void Take(BootstrapStatus status)
+    private void ReceiveStatus(BootstrapStatus status)
     {
         if (_protocol.Receive(status, environment.NowMs))
         {
-            Drive();
+            AdvanceProtocol();
             WakeDiallers();
         }
 
@@ -182,9 +182,9 @@ internal sealed class BootstrapClient(
     /// Runs the protocol's steps until the protocol must wait or ends. The caller must hold <see cref="_gate"/>,
     /// because no message may be sent while an identity is being written to disk.
     /// </summary>
-    private void Drive()
+    private void AdvanceProtocol()
     {
-        if (_isOver || _isStopped)
+        if (_isCompleted || _isStopped)
         {
             return;
         }
@@ -198,12 +198,12 @@ internal sealed class BootstrapClient(
                 return;
             }
 
-            _isOver = true;
+            _isCompleted = true;
             _onCompleted?.Invoke(step);
         }
         catch (Exception e)
         {
-            _isOver = true;
+            _isCompleted = true;
             environment.Fail(e);
         }
     }
@@ -216,7 +216,7 @@ internal sealed class BootstrapClient(
 
     private void NoteProgress()
     {
-        if (_isOver)
+        if (_isCompleted)
         {
             _detail = "";
             return;
@@ -251,7 +251,7 @@ internal sealed class BootstrapClient(
 
             lock (_gate)
             {
-                if (_isOver || _isStopped)
+                if (_isCompleted || _isStopped)
                 {
                     return;
                 }
@@ -313,7 +313,7 @@ internal sealed class BootstrapClient(
         bool isLast;
         lock (_gate)
         {
-            isLast = _isOver || _isStopped;
+            isLast = _isCompleted || _isStopped;
             changed.Reset();
             message = BootstrapCodec.Encode(_protocol.StatusFor(other.Name));
         }
@@ -323,7 +323,7 @@ internal sealed class BootstrapClient(
         BootstrapStatus status = BootstrapCodec.DecodeFrom(other.Name, response);
         lock (_gate)
         {
-            Take(status);
+            ReceiveStatus(status);
         }
 
         return isLast;

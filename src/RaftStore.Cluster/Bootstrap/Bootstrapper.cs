@@ -20,6 +20,12 @@ internal sealed class Bootstrapper : IDisposable
     /// </summary>
     private const int ProbeIntervalMs = 1000;
 
+    /// <summary>When a probe is abandoned even if the resolver hangs: a little after its own timeout.</summary>
+    private const int ProbeLimitMs = ProbeIntervalMs + 200;
+
+    /// <summary>The offset of an error that concerns the data directory as a whole.</summary>
+    private const long NoOffset = -1;
+
     private readonly ServerSettings _settings;
     private readonly DataDirectory _directory;
     private readonly NodeIdentity? _identity;
@@ -36,7 +42,10 @@ internal sealed class Bootstrapper : IDisposable
     private readonly DiscoveryClient? _discovery;
     private BootstrapClient? _bootstrap;
     private JoinClient? _join;
+
+    /// <summary>Returns the cluster's members; null until this node is one of them.</summary>
     private Func<Configuration>? _members;
+
     private ImmutableArray<string> _joinUrls;
     private bool _isStopped; // under _gate
 
@@ -96,12 +105,12 @@ internal sealed class Bootstrapper : IDisposable
             ClientAddress = _self.ClientAddress,
             UnboundAddresses = _discovery?.Unserved ?? [],
         };
-        bool isGiven = identity is not null || (settings.Join.IsEmpty && discovery is null);
-        _state = new BootstrapState(self, discovery, identity, isGiven ? initialMembers : null);
+        bool areMembersKnown = identity is not null || (settings.Join.IsEmpty && discovery is null);
+        _state = new BootstrapState(self, discovery, identity, areMembersKnown ? initialMembers : null);
         Acceptor = new PeerAcceptor(_self, RespondToProbe, network.Limits, network.Sockets, network.Log);
         if (_state.InitialMembers is { } list)
         {
-            Form(list, identity);
+            OpenBootstrap(list, identity);
         }
     }
 
@@ -162,7 +171,7 @@ internal sealed class Bootstrapper : IDisposable
             // node would otherwise never hear of them.
             if (_bootstrap is null && !_isStopped && _directory.Identity is { } joined)
             {
-                Form(BootstrapState.ListOf(joined), joined);
+                OpenBootstrap(BootstrapState.ListOf(joined), joined);
             }
         }
     }
@@ -238,7 +247,7 @@ internal sealed class Bootstrapper : IDisposable
     {
         ProbeResult[] probes = await Task.WhenAll(
             (Volatile.Read(ref _bootstrap)?.OthersIfFormed ?? []).Select(other =>
-                _environment.ProbeAsync(_self, other.PeerAddress, ProbeIntervalMs, limitMs: ProbeIntervalMs + 200)
+                _environment.ProbeAsync(_self, other.PeerAddress, ProbeIntervalMs, ProbeLimitMs)
             )
         );
         ImmutableArray<string> urls =
@@ -247,15 +256,16 @@ internal sealed class Bootstrapper : IDisposable
         ];
         if (!urls.IsEmpty && _directory.Identity is null)
         {
-            Conclude(new DiscoveryStep(DiscoveryAction.Release, "", null));
-            Conclude(new DiscoveryStep(DiscoveryAction.Join, "", null, urls));
+            // Abort this node's own bootstrap, and then join.
+            Conclude(new DiscoveryStep(DiscoveryAction.Release, Detail: "", InitialMembers: null));
+            Conclude(new DiscoveryStep(DiscoveryAction.Join, Detail: "", InitialMembers: null, urls));
         }
 
         return Volatile.Read(ref _join) is not null;
     }
 
-    /// <summary>Starts the bootstrap protocol with these initial members.</summary>
-    private BootstrapClient Form(Configuration initialMembers, NodeIdentity? identity)
+    /// <summary>Creates the bootstrap client for these initial members, and lets it serve incoming requests.</summary>
+    private BootstrapClient OpenBootstrap(Configuration initialMembers, NodeIdentity? identity)
     {
         BootstrapClient bootstrap = new(_self, initialMembers, identity, WriteIdentity, AddressesOf, _environment);
         Volatile.Write(ref _bootstrap, bootstrap);
@@ -310,7 +320,7 @@ internal sealed class Bootstrapper : IDisposable
                     string.Join(", ", initialMembers.Voters.Select(member => $"{member.Name}={member.PeerAddress}")),
                     _settings.Discover!.ToString()
                 );
-                Form(initialMembers, _directory.Identity).Start(OnBootstrapped);
+                OpenBootstrap(initialMembers, _directory.Identity).Start(OnBootstrapped);
                 break;
             case BootstrapTransition.Abort:
                 EndBootstrap();
@@ -339,7 +349,7 @@ internal sealed class Bootstrapper : IDisposable
         {
             throw new DataDirectoryException(
                 _directory.Path,
-                -1,
+                NoOffset,
                 $"it belongs to an initial member of a cluster that was never formed. Remove it, or start {_settings.Name} with --cluster"
             );
         }
@@ -385,7 +395,7 @@ internal sealed class Bootstrapper : IDisposable
             }
             else if (!await JoinIfExpectedAsync())
             {
-                _environment.Fail(new DataDirectoryException(_settings.DataPath, -1, step.Reason!));
+                _environment.Fail(new DataDirectoryException(_settings.DataPath, NoOffset, step.Reason!));
             }
         });
 }

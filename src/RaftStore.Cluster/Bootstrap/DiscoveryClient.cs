@@ -26,7 +26,7 @@ internal sealed class DiscoveryClient(
     /// The interval between discovery rounds once this node belongs to a cluster, in milliseconds. Rounds are
     /// infrequent, because the search for a dead member may go on for days.
     /// </summary>
-    private const int SettledPauseMs = 5000;
+    private const int MemberPauseMs = 5000;
 
     /// <summary>Timeout for a response, in milliseconds. All nodes are probed in parallel.</summary>
     private const int ResponseTimeoutMs = 2000;
@@ -36,12 +36,14 @@ internal sealed class DiscoveryClient(
     private volatile string _detail = "looking for other nodes through DNS";
 
     // Guarded by _gate.
-    private Action<DiscoveryStep>? _conclude;
-    private bool _isWanted;
-    private long _lastRoundMs = long.MinValue;
+    private Action<DiscoveryStep>? _conclude; // null once this node has a cluster
+    private bool _isRoundRequested;
+    private long _lastRoundMs = long.MinValue; // before the first round
     private bool _isStopped;
 
-    /// <summary>This node's <see cref="UnboundAddressFilter"/>.</summary>
+    /// <summary>
+    /// The addresses of this node that it does not listen on; see <see cref="UnboundAddressFilter"/>.
+    /// </summary>
     public required IReadOnlyList<string> Unserved { get; init; }
 
     /// <summary>The addresses found so far.</summary>
@@ -78,7 +80,7 @@ internal sealed class DiscoveryClient(
     {
         lock (_gate)
         {
-            _isWanted = true;
+            _isRoundRequested = true;
             _changed.Set();
         }
     }
@@ -125,6 +127,7 @@ internal sealed class DiscoveryClient(
         }
     }
 
+    /// <returns>True when the next round is due; false once discovery has stopped.</returns>
     private async Task<bool> WaitForRoundAsync()
     {
         int jitterMs = (int)(PauseMs / 2 * environment.NextFraction());
@@ -139,12 +142,12 @@ internal sealed class DiscoveryClient(
                 }
 
                 // Discovery runs continuously until this node has a cluster, and afterwards only on request.
-                bool isDue = _conclude is not null || _isWanted;
-                int pauseMs = _conclude is not null ? PauseMs - jitterMs : SettledPauseMs;
+                bool isDue = _conclude is not null || _isRoundRequested;
+                int pauseMs = _conclude is not null ? PauseMs - jitterMs : MemberPauseMs;
                 leftMs = _lastRoundMs == long.MinValue ? 0 : _lastRoundMs + pauseMs - environment.NowMs;
                 if (leftMs <= 0 && isDue)
                 {
-                    _isWanted = false;
+                    _isRoundRequested = false;
                     _lastRoundMs = environment.NowMs;
                     return true;
                 }
@@ -156,6 +159,7 @@ internal sealed class DiscoveryClient(
         }
     }
 
+    /// <returns>The addresses that DNS shows, and why there are none; the error is empty if there are some.</returns>
     private async Task<(string[] Shown, string Error)> ResolveAsync()
     {
         try

@@ -34,12 +34,15 @@ internal sealed class DnsServerResolver(IPEndPoint server)
         IDnsQueryResponse a = Ask(name, QueryType.A);
         IDnsQueryResponse aaaa = Ask(name, QueryType.AAAA);
         IPAddress[] found = [.. a.Answers.Concat(aaaa.Answers).AddressRecords().Select(record => record.Address)];
-        return found.Length > 0
-            ? found
-            : throw new SocketException(
+        if (found.Length == 0)
+        {
+            throw new SocketException(
                 (int)SocketError.HostNotFound,
                 $"{server} has no address for {name} ({(a.HasError ? a : aaaa).ErrorMessage})"
             );
+        }
+
+        return found;
     }
 
     private IDnsQueryResponse Ask(string name, QueryType type)

@@ -83,7 +83,8 @@ internal sealed class ForeignNodeFinder(
         [
             .. voters.Where(voter => voter.Id != self.Id && !isConnected(voter.Id)).Select(voter => voter.PeerAddress),
         ];
-        IEnumerable<string> addresses = configured.Except(_confirmed).Union(missing);
+        IEnumerable<string> unconfirmed = configured.Except(_confirmed);
+        IEnumerable<string> addresses = unconfirmed.Union(missing);
         ProbedNode?[] responses = await Task.WhenAll(addresses.Select(AskAsync));
 
         List<ProbedNode> foreign = [];
@@ -101,11 +102,13 @@ internal sealed class ForeignNodeFinder(
 
         ImmutableArray<ProbedNode> nodes = [.. foreign.DistinctBy(other => (other.Cluster, other.Name))];
         int displacedVoters = missing.Count(address => foreign.Exists(other => other.Address == address));
-        return new ForeignNodes(nodes, IsOutnumbering: nodes.Length >= voters.Length - displacedVoters);
+        int remainingVoters = voters.Length - displacedVoters;
+        return new ForeignNodes(nodes, IsOutnumbering: nodes.Length >= remainingVoters);
     }
 
     private async Task<ProbedNode?> AskAsync(string address)
     {
+        // --join holds client URLs. All other addresses are peer addresses.
         if (settings.Join.Contains(address))
         {
             return await environment.Network.IdentifyAsync(address, TimeoutMs);

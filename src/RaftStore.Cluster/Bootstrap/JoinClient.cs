@@ -66,6 +66,7 @@ internal sealed class JoinClient(
     /// <inheritdoc/>
     public void Dispose() => _stop.Cancel();
 
+    /// <returns>This node's identity; null if the request should be retried.</returns>
     private async Task<NodeIdentity?> AskAsync(string url)
     {
         try
@@ -73,12 +74,12 @@ internal sealed class JoinClient(
             (HttpStatusCode status, string text) = await environment.Network.PostAsync(
                 url.TrimEnd('/') + "/v1/cluster/members",
                 Body(),
-                2 * settings.RequestTimeoutMs,
+                timeoutMs: 2 * settings.RequestTimeoutMs,
                 _stop.Token
             );
             if (status is >= HttpStatusCode.OK and < HttpStatusCode.MultipleChoices)
             {
-                return Read(text);
+                return ReadIdentity(text);
             }
 
             // The other node's "not ready" error may say that it is waiting for this node. That text would be confusing
@@ -90,12 +91,15 @@ internal sealed class JoinClient(
                     : problem?.Detail ?? $"it responded with status {(int)status}";
 
             // Retry a "member unreachable" error, because this node's address may not be resolvable yet.
-            bool mayPass = problem?.Type == ErrorTypes.MemberUnreachable;
-            if (!mayPass && status is HttpStatusCode.Conflict or HttpStatusCode.BadRequest or HttpStatusCode.NotFound)
+            bool isTemporary = problem?.Type == ErrorTypes.MemberUnreachable;
+            if (
+                !isTemporary
+                && status is HttpStatusCode.Conflict or HttpStatusCode.BadRequest or HttpStatusCode.NotFound
+            )
             {
                 throw new DataDirectoryException(
                     settings.DataPath,
-                    -1,
+                    offsetBytes: -1,
                     $"the cluster refuses to add {settings.Name}: {reason.TrimEnd('.')} (says {url})"
                 );
             }
@@ -109,9 +113,8 @@ internal sealed class JoinClient(
                 || (exception is OperationCanceledException && !_stop.IsCancellationRequested)
             )
         {
-            Note(
-                $"{url}: {(exception is HttpRequestException { InnerException: IOException } ? NoResponse : exception.GetBaseException().Message)}"
-            );
+            bool wasClosed = exception is HttpRequestException { InnerException: IOException };
+            Note($"{url}: {(wasClosed ? NoResponse : exception.GetBaseException().Message)}");
         }
 
         return null;
@@ -146,7 +149,7 @@ internal sealed class JoinClient(
         return JsonSerializer.SerializeToUtf8Bytes(member, ApiJson.Default.AddMemberRequest);
     }
 
-    private NodeIdentity Read(string text)
+    private NodeIdentity ReadIdentity(string text)
     {
         MemberChangeResponse added = JsonSerializer.Deserialize(text, ApiJson.Default.MemberChangeResponse)
             ?? throw new FormatException("its body is null");

@@ -116,8 +116,8 @@ internal sealed class SocketBootstrapNetwork(PeerSockets sockets, string? joinTo
     }
 
     /// <summary>
-    /// Reads the token for each request, because it may come late or be renewed, and a member does not need it any
-    /// more.
+    /// Reads the token. This is done for each request, not at startup: the file may appear late or be renewed, and a
+    /// node that has already joined does not need it.
     /// </summary>
     /// <exception cref="HttpRequestException">There is no token yet.</exception>
     private static string ReadToken(string path)
@@ -132,7 +132,12 @@ internal sealed class SocketBootstrapNetwork(PeerSockets sockets, string? joinTo
             throw new HttpRequestException($"--join-token-file cannot be read: {e.Message}");
         }
 
-        return token.Length > 0 ? token : throw new HttpRequestException($"--join-token-file {path} is empty");
+        if (token.Length == 0)
+        {
+            throw new HttpRequestException($"--join-token-file {path} is empty");
+        }
+
+        return token;
     }
 
     private sealed class Connection(PeerSocket socket) : IBootstrapConnection

@@ -14,9 +14,9 @@ internal sealed class DelayedActionQueue : IDisposable
     public const long MaxBytes = 64 << 20;
 
     private readonly object _gate = new();
-    private readonly PriorityQueue<(Action Happen, int Bytes), (long DueMs, long Number)> _waiting = new();
+    private readonly PriorityQueue<(Action Action, int Bytes), (long DueMs, long Number)> _waiting = new();
     private readonly Thread _thread;
-    private long _added;
+    private long _nextNumber;
     private long _bytes;
     private bool _isStopped;
 
@@ -26,9 +26,9 @@ internal sealed class DelayedActionQueue : IDisposable
     /// <summary>Schedules an action.</summary>
     /// <param name="delayMs">The delay in milliseconds.</param>
     /// <param name="bytes">The memory that the action holds while it waits.</param>
-    /// <param name="happen">The action; it must not block.</param>
+    /// <param name="action">The action; it must not block.</param>
     /// <returns>False if the queue is full.</returns>
-    public bool TryAdd(int delayMs, int bytes, Action happen)
+    public bool TryAdd(int delayMs, int bytes, Action action)
     {
         lock (_gate)
         {
@@ -38,7 +38,7 @@ internal sealed class DelayedActionQueue : IDisposable
             }
 
             _bytes += bytes;
-            _waiting.Enqueue((happen, bytes), (NodeClock.SystemMs + delayMs, _added++));
+            _waiting.Enqueue((action, bytes), (NodeClock.SystemMs + delayMs, _nextNumber++));
             Monitor.Pulse(_gate);
             return true;
         }
@@ -58,19 +58,20 @@ internal sealed class DelayedActionQueue : IDisposable
 
     private void Run()
     {
-        while (Take() is { } happen)
+        while (Take() is { } action)
         {
-            happen();
+            action();
         }
     }
 
+    /// <summary>Waits for the next action that is due. Returns null once the queue is disposed of.</summary>
     private Action? Take()
     {
         lock (_gate)
         {
             while (!_isStopped)
             {
-                if (!_waiting.TryPeek(out (Action Happen, int Bytes) next, out (long DueMs, long Number) at))
+                if (!_waiting.TryPeek(out (Action Action, int Bytes) next, out (long DueMs, long Number) at))
                 {
                     Monitor.Wait(_gate);
                     continue;
@@ -85,7 +86,7 @@ internal sealed class DelayedActionQueue : IDisposable
 
                 _waiting.Dequeue();
                 _bytes -= next.Bytes;
-                return next.Happen;
+                return next.Action;
             }
 
             return null;

@@ -60,13 +60,16 @@ internal sealed class FaultInjector(NodeClock clock, PeerCounterCollector meter,
         return new FaultyTransport(this, transport);
     }
 
-    /// <summary>Wraps the function that receives frames from the transport.</summary>
+    /// <summary>
+    /// Wraps the function that receives frames from the transport, to inject faults into incoming frames. Both
+    /// functions return an error message for an invalid frame, and otherwise null.
+    /// </summary>
     public Func<NodeId, PeerChannel, ReadOnlyMemory<byte>, string?> Before(
         Func<NodeId, PeerChannel, ReadOnlyMemory<byte>, string?> receive
     ) =>
         (from, channel, frame) =>
         {
-            if (!TryFind(Plan.From, from, out LinkFault fault))
+            if (!TryFindFault(Plan.From, from, out LinkFault fault))
             {
                 return receive(from, channel, frame);
             }
@@ -108,7 +111,7 @@ internal sealed class FaultInjector(NodeClock clock, PeerCounterCollector meter,
         }
     }
 
-    private bool TryFind(ImmutableSortedDictionary<string, LinkFault> faults, NodeId peer, out LinkFault fault)
+    private bool TryFindFault(ImmutableSortedDictionary<string, LinkFault> faults, NodeId peer, out LinkFault fault)
     {
         fault = default;
         return !faults.IsEmpty
@@ -116,10 +119,11 @@ internal sealed class FaultInjector(NodeClock clock, PeerCounterCollector meter,
             && faults.TryGetValue(name, out fault);
     }
 
-    /// <returns>False if the frame is dropped.</returns>
-    private bool Inject(LinkFault fault, int bytes, Action happen)
+    /// <summary>Drops or delays one frame. Returns false if the frame is dropped.</summary>
+    /// <param name="deliver">Passes the frame on, after the delay.</param>
+    private bool Inject(LinkFault fault, int bytes, Action deliver)
     {
-        if (!fault.Drops && _delays.TryAdd(fault.DelayMs, bytes, happen))
+        if (!fault.Drops && _delays.TryAdd(fault.DelayMs, bytes, deliver))
         {
             Interlocked.Increment(ref _framesDelayed);
             return true;
@@ -133,7 +137,7 @@ internal sealed class FaultInjector(NodeClock clock, PeerCounterCollector meter,
     {
         public bool Send(NodeId to, PeerChannel channel, PeerFrame frame)
         {
-            if (!injector.TryFind(injector.Plan.To, to, out LinkFault fault))
+            if (!injector.TryFindFault(injector.Plan.To, to, out LinkFault fault))
             {
                 return transport.Send(to, channel, frame);
             }

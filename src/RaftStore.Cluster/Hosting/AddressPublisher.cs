@@ -50,8 +50,8 @@ internal sealed class AddressPublisher(
 
         // The Raft configuration has no client address for an initial member. Peers learn the client address from
         // handshakes, so the address need not be written to the Raft log.
-        bool isWorthIt = isPeerNew || (isClientNew && entry.ClientAddress.Length > 0);
-        return isWorthIt
+        bool needsUpdate = isPeerNew || (isClientNew && entry.ClientAddress.Length > 0);
+        return needsUpdate
             ? new MemberUpdate(
                 self.Id,
                 isPeerNew ? self.PeerAddress : null,
@@ -65,7 +65,7 @@ internal sealed class AddressPublisher(
     public async Task RunAsync()
     {
         bool isMoving = false;
-        AdminResult? told = null;
+        AdminResult? lastLogged = null;
         while (await replica.WaitUntilAsync(CanDecide, isBackground: true))
         {
             ReplicaStatus status = replica.Status;
@@ -102,10 +102,10 @@ internal sealed class AddressPublisher(
                     or AdminResult.Unknown
                     or AdminResult.TimedOut
                     or AdminResult.NoLeader;
-            if (!mayBeDone && told != outcome.Result)
+            if (!mayBeDone && lastLogged != outcome.Result)
             {
                 DiscoveryLog.NotMoved(log, self.Id, outcome.Result);
-                told = outcome.Result;
+                lastLogged = outcome.Result;
             }
 
             await Task.Delay(TimeSpan.FromMilliseconds(mayBeDone ? ApplyMs : RetryMs), clock.Time);
@@ -114,8 +114,8 @@ internal sealed class AddressPublisher(
 
     /// <summary>
     /// Members that have swapped addresses would wait for each other forever, because no two entries may have the same
-    /// address. So this node first lists its new address with a zero before the port. That text is free, leads to this
-    /// node, and releases the old address.
+    /// address. So this node first lists its new address with a zero before the port (host:07500). No other entry has
+    /// that text, it still leads to this node, and it releases the old address.
     /// </summary>
     /// <returns>
     /// True if the member list has changed. False also if this node does not respond at the address, which then really
@@ -124,15 +124,29 @@ internal sealed class AddressPublisher(
     private async Task<bool> TryReleaseOldAddressAsync(MemberUpdate change)
     {
         string padded = self.PeerAddress.Insert(self.PeerAddress.LastIndexOf(':') + 1, "0");
-        return replica.Status.Configuration.Find(self.Id)?.PeerAddress != padded
-            && (await probe(self.PeerAddress, AttemptMs)).Node?.Incarnation == self.Incarnation
-            && (
-                await replica.ChangeMembershipAsync(change with { PeerAddress = padded }, clock.NowMs + AttemptMs)
-            ).Result == AdminResult.Done;
+        if (replica.Status.Configuration.Find(self.Id)?.PeerAddress == padded)
+        {
+            return false;
+        }
+
+        PeerProbeResult responder = await probe(self.PeerAddress, AttemptMs);
+        if (responder.Node?.Incarnation != self.Incarnation)
+        {
+            return false;
+        }
+
+        AdminOutcome outcome = await replica.ChangeMembershipAsync(
+            change with
+            {
+                PeerAddress = padded,
+            },
+            clock.NowMs + AttemptMs
+        );
+        return outcome.Result == AdminResult.Done;
     }
 
     // Only a node that has caught up may conclude that its addresses are right: an entry that it has not applied yet
-    // may change them.
+    // may change them. FreshAsOfMs is negative while the node does not know that it has caught up.
     private bool CanDecide() =>
         replica.Status is { Leader.IsNone: false, IsRemoved: false } status
         && status.AppliedConfiguration.IsMember(self.Id)

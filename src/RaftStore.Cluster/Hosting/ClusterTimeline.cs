@@ -36,15 +36,12 @@ internal sealed class ClusterTimeline
     /// Records that this node has found a leader. Finding the leader of the same term again is recorded as
     /// <c>leader-regained</c>.
     /// </summary>
-    public void LeaderFound(long term, NodeId leader, string name) =>
-        Add(
-            _leader = new TimelineEvent(
-                _leader?.Term == term ? "leader-regained" : "leader-elected",
-                term,
-                leader,
-                name
-            )
-        );
+    public void LeaderFound(long term, NodeId leader, string name)
+    {
+        string kind = _leader?.Term == term ? "leader-regained" : "leader-elected";
+        _leader = new TimelineEvent(kind, term, leader, name);
+        Add(_leader);
+    }
 
     /// <summary>Records that this node has lost its last known leader.</summary>
     public void LeaderLost()

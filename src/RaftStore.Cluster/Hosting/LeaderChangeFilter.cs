@@ -15,7 +15,7 @@ internal sealed class LeaderChangeFilter(NodeId leader, long term)
 
     private NodeId _leader = leader;
     private long _term = term;
-    private long _missingSinceMs = -1;
+    private long _missingSinceMs = -1; // -1 while there is a leader
 
     /// <summary>True if the leader is missing, but not yet for long enough to report it.</summary>
     public bool IsLossPending => _missingSinceMs >= 0 && !_leader.IsNone;

@@ -36,6 +36,11 @@ internal sealed class MemoryMonitor : IDisposable
     /// </summary>
     private const int LongPauseMs = 200;
 
+    /// <summary>
+    /// While memory is low, it is collected even without growth, but only after this additional wait.
+    /// </summary>
+    private const int LowMemoryWaitMs = 1000;
+
     private readonly Replica _replica;
     private readonly MemoryBudget _budget;
     private readonly IProcessTuning? _tuning;
@@ -46,11 +51,13 @@ internal sealed class MemoryMonitor : IDisposable
     private long _warnedQuotaBytes;
     private long _nextCollectionMs;
     private long _lastPauseMs;
+
+    /// <summary>The store's size plus all bytes ever allocated, at the last check.</summary>
     private long _checkedBytes;
 
     // Two sizes measured after the last forced garbage collection: the resident memory outside the store, and the live
     // heap.
-    private long _collectedBytes;
+    private long _residentOutsideStoreBytes;
     private long _liveHeapBytes;
 
     /// <summary>Starts monitoring.</summary>
@@ -84,9 +91,10 @@ internal sealed class MemoryMonitor : IDisposable
     /// <param name="limits">The cluster's settings; null while the node has no state.</param>
     internal static bool IsLow(MemoryBudget budget, KvLimits? limits, long storeBytes, long liveHeapBytes, bool wasLow)
     {
-        long margin = wasLow ? budget.TotalBytes / 32 : 0;
-        return storeBytes + liveHeapBytes + margin > budget.TotalBytes / 16 * 15
-            || (limits?.EffectiveQuotaBytes > budget.QuotaBytes && storeBytes + margin > budget.QuotaBytes);
+        long margin = wasLow ? MarginBytes(budget) : 0;
+        bool isProcessFull = storeBytes + liveHeapBytes + margin > LowThresholdBytes(budget);
+        bool isQuotaTooLarge = limits is { } known && known.EffectiveQuotaBytes > budget.QuotaBytes;
+        return isProcessFull || (isQuotaTooLarge && storeBytes + margin > budget.QuotaBytes);
     }
 
     /// <summary>
@@ -95,6 +103,12 @@ internal sealed class MemoryMonitor : IDisposable
     /// </summary>
     internal static bool MayCollectInBackground(MemoryBudget budget, long residentBytes, long lastPauseMs) =>
         lastPauseMs >= LongPauseMs && residentBytes < budget.TotalBytes / 8 * 9;
+
+    /// <summary>Memory is low once less than a sixteenth of the budget is free.</summary>
+    private static long LowThresholdBytes(MemoryBudget budget) => budget.TotalBytes / 16 * 15;
+
+    /// <summary>The smallest change of memory use that counts as recovery or growth: about 3% of the budget.</summary>
+    private static long MarginBytes(MemoryBudget budget) => budget.TotalBytes / 32;
 
     private void Run()
     {
@@ -153,26 +167,28 @@ internal sealed class MemoryMonitor : IDisposable
     private void CollectIfDue(long storeBytes)
     {
         // Asking the OS for the working set is slow, so skip the check while most of the memory budget is free.
+        long mostlyFreeBytes = _budget.TotalBytes / 16;
         if (
             _tuning is null
-            || (!_isLow && storeBytes + GC.GetTotalMemory(forceFullCollection: false) < _budget.TotalBytes / 16)
+            || (!_isLow && storeBytes + GC.GetTotalMemory(forceFullCollection: false) < mostlyFreeBytes)
         )
         {
             return;
         }
 
         long residentBytes = Environment.WorkingSet;
-        _collectedBytes = Math.Min(_collectedBytes, residentBytes - storeBytes);
+        _residentOutsideStoreBytes = Math.Min(_residentOutsideStoreBytes, residentBytes - storeBytes);
+        long threeQuartersBytes = _budget.TotalBytes / 4 * 3;
         bool hasGrown =
-            residentBytes > _budget.TotalBytes / 4 * 3
-            && residentBytes - storeBytes > _collectedBytes + (_budget.TotalBytes / 32);
+            residentBytes > threeQuartersBytes
+            && residentBytes - storeBytes > _residentOutsideStoreBytes + MarginBytes(_budget);
         if (hasGrown && !_isLow && MayCollectInBackground(_budget, residentBytes, _lastPauseMs))
         {
             GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false);
-            _collectedBytes = residentBytes - storeBytes;
+            _residentOutsideStoreBytes = residentBytes - storeBytes;
         }
         else if (
-            (hasGrown || (_isLow && Environment.TickCount64 >= _nextCollectionMs + 1000))
+            (hasGrown || (_isLow && Environment.TickCount64 >= _nextCollectionMs + LowMemoryWaitMs))
             && Environment.TickCount64 >= _nextCollectionMs
         )
         {
@@ -180,7 +196,7 @@ internal sealed class MemoryMonitor : IDisposable
             _tuning.CollectGarbage();
             _lastPauseMs = pause.ElapsedMilliseconds;
             _nextCollectionMs = Environment.TickCount64 + (PauseFactor * _lastPauseMs);
-            _collectedBytes = Environment.WorkingSet - _replica.StoreMemoryBytes;
+            _residentOutsideStoreBytes = Environment.WorkingSet - _replica.StoreMemoryBytes;
             _liveHeapBytes = GC.GetTotalMemory(forceFullCollection: false);
         }
     }
@@ -198,7 +214,7 @@ internal sealed class MemoryMonitor : IDisposable
             NodeLog.MemoryLow(
                 _log,
                 usedBytes,
-                usedBytes < _budget.TotalBytes / 16 * 15 ? _budget.QuotaBytes : _budget.TotalBytes,
+                usedBytes < LowThresholdBytes(_budget) ? _budget.QuotaBytes : _budget.TotalBytes,
                 status.Term,
                 status.AppliedIndex
             );

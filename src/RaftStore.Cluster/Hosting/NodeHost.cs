@@ -59,7 +59,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     private Task? _stopping; // written under _gate
     private Task? _transfer; // under _gate
     private Exception? _failure;
-    private int _isRemoved;
+    private int _isRemoved; // 1 once this node knows that it was removed from the cluster
 
     /// <summary>Prepares a node; touches neither disk nor network.</summary>
     /// <param name="onFatal">
@@ -342,7 +342,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
             .ConfigureAwait(false);
         if (outcome.Result == AdminResult.Done)
         {
-            Removed("at its own request");
+            OnRemoved("at its own request");
         }
         else
         {
@@ -369,7 +369,8 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     protected override void LogFailure(Job job, Exception failure) => NodeLog.JobFailed(_log, job.Name, failure);
 
     /// <summary>
-    /// The callbacks belong to connections, or to an embedding program. All of them run, even if one throws.
+    /// Cancels a token. Its callbacks belong to connections, or to an embedding program. All of them run, even if one
+    /// throws.
     /// </summary>
     private void Cancel(CancellationTokenSource source) => Supervisor.TryRun(Job.Callback, source.Cancel);
 
@@ -472,7 +473,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
         {
             throw new DataDirectoryException(
                 directory.Path,
-                -1,
+                offsetBytes: -1,
                 $"it belongs to node {identity.Name} of cluster {identity.Cluster}, not to {_settings.Name}: use --name {identity.Name}, or "
                     + "another directory"
             );
@@ -488,7 +489,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
         {
             throw new DataDirectoryException(
                 directory.Path,
-                -1,
+                offsetBytes: -1,
                 $"{identity.Name} did not join as a read replica, and cannot become one",
                 $"Leave out --read-replica. Or run kvctl member remove {identity.Name}, and start the node with an empty directory"
             );
@@ -517,6 +518,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
         return identity;
     }
 
+    /// <summary>Starts the node as a member of a formed cluster, unless it is already stopping.</summary>
     private void Run(NodeIdentity identity, BootstrapEnvironment environment)
     {
         lock (_lifecycle)
@@ -537,7 +539,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
                     _bootstrapper!.AddressesToTry,
                     new NodeDependencies(_network, Clock, Clients, Faults, _log, Budget, Tuning, Observer, Supervisor),
                     _progress,
-                    Removed
+                    OnRemoved
                 );
             }
             catch (OperationCanceledException) when (_progress.IsAbandoned)
@@ -557,7 +559,8 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
             Volatile.Write(ref _foreignNodes, finder);
             environment.Start(Job.Discovery, () => finder.RunAsync(Stopping));
 
-            // The node dials as soon as it runs, so it can be refused before Fail knows which node to halt.
+            // The node dials as soon as it runs, so a peer can refuse it before _running is set. Fail then had no node
+            // to halt, so halt it here.
             Interlocked.Exchange(ref _running, running);
             if (Volatile.Read(ref _failure) is not null)
             {
@@ -569,7 +572,9 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
         }
     }
 
-    private void Removed(string source)
+    /// <summary>Begins the shutdown of a node that was removed from its cluster. Only the first call counts.</summary>
+    /// <param name="source">How the node learned of its removal, for the log.</param>
+    private void OnRemoved(string source)
     {
         if (Interlocked.Exchange(ref _isRemoved, 1) != 0)
         {
@@ -638,10 +643,15 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
             Incarnation = _network.Incarnation,
             HasOlderCopy = true,
         };
-        IEnumerable<Member> others = (Replica?.Status.Configuration ?? identity.InitialMembers)
-            .Voters.Concat(
-                _settings.InitialMembers.Select(listed => new Member(NodeId.None, listed.Name, listed.PeerAddress, ""))
-            )
+        Configuration known = Replica?.Status.Configuration ?? identity.InitialMembers;
+        IEnumerable<Member> configured = _settings.InitialMembers.Select(listed => new Member(
+            NodeId.None,
+            listed.Name,
+            listed.PeerAddress,
+            ""
+        ));
+        IEnumerable<Member> others = known
+            .Voters.Concat(configured)
             .Where(member => member.Name != identity.Name)
             .DistinctBy(member => (member.Name, member.PeerAddress));
         ProbeClient.TellAll(self, others, _network.Limits.ConnectTimeoutMs, _network.Sockets);
@@ -676,7 +686,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
                 Fail(
                     new DataDirectoryException(
                         loss.Path,
-                        -1,
+                        offsetBytes: -1,
                         $"the node has stopped while its files were missing: {loss.Obstacle}",
                         "Start it again only with its own directory back in place. See 'Files have vanished' in docs/troubleshooting.md"
                     )
@@ -702,6 +712,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
         Faults?.Dispose();
         PeerCertificates?.Dispose();
         ClientCertificates?.Dispose();
+        // A removed read replica deletes its data before it unlocks the directory.
         using DataDirectory? directory = _directory;
         if (_settings.IsReadReplica && Volatile.Read(ref _isRemoved) != 0 && directory?.Identity is not null)
         {

@@ -57,7 +57,7 @@ internal static class OlderCopyGuard
     private static DataDirectoryException Describe(ServerSettings settings, string finding) =>
         new(
             settings.DataPath,
-            -1,
+            offsetBytes: -1,
             $"{finding}: the directory is a clone or an older copy, or its disk lost data that it had confirmed",
             $"The node may have forgotten its votes, so {settings.Name} must not run with this directory. Delete a clone. Otherwise run kvctl member replace "
                 + $"{settings.Name} --peer {settings.PeerAdvertise}, and start the node with an empty directory. If you put the member's latest state here, "

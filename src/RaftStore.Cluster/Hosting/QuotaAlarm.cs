@@ -12,6 +12,7 @@ namespace RaftStore.Cluster.Hosting;
 /// <param name="ownBytes">The node's own quota; 0 for none.</param>
 internal sealed class QuotaAlarm(ILogger log, long ownBytes)
 {
+    /// <summary>The alarm ends once the store uses less than this share of its quota.</summary>
     private const int QuietPercent = 85;
 
     private readonly LogThrottle _evictions = new(intervalMs: 3_600_000);

@@ -88,10 +88,20 @@ internal abstract class ReplicaHost
     /// True if this read replica has not yet applied the entry that added it to the cluster. Until a new read replica
     /// has applied that entry, it must not serve clients: its state may even lack the cluster's users.
     /// </summary>
-    public bool IsNewReadReplica =>
-        Started is { Identity: { IsReadReplica: true } identity } started
-        && started.Replica.Status.AppliedConfiguration is var applied
-        && (ReferenceEquals(applied, identity.InitialMembers) || applied.NextId <= identity.Node);
+    public bool IsNewReadReplica
+    {
+        get
+        {
+            if (Started is not { Identity: { IsReadReplica: true } identity } started)
+            {
+                return false;
+            }
+
+            Configuration applied = started.Replica.Status.AppliedConfiguration;
+            bool hasAppliedNoConfiguration = ReferenceEquals(applied, identity.InitialMembers);
+            return hasAppliedNoConfiguration || applied.NextId <= identity.Node;
+        }
+    }
 
     /// <summary>
     /// True if this node has found no leader within an election timeout. A voter then campaigns. A read replica never
@@ -136,10 +146,14 @@ internal abstract class ReplicaHost
     {
         lock (_leaderLosses)
         {
-            return _leaderLosses[durationMs] = _leaderLosses.GetValueOrDefault(durationMs)
-                is { IsCompleted: false } running
-                ? running
-                : WaitForLeaderLossAsync(durationMs);
+            if (_leaderLosses.GetValueOrDefault(durationMs) is { IsCompleted: false } running)
+            {
+                return running;
+            }
+
+            Task wait = WaitForLeaderLossAsync(durationMs);
+            _leaderLosses[durationMs] = wait;
+            return wait;
         }
     }
 
@@ -149,19 +163,23 @@ internal abstract class ReplicaHost
     private async Task WaitForLeaderLossAsync(int durationMs)
     {
         Replica replica = StartedReplica;
-        for (bool hasLeader = true; hasLeader; )
+        while (
+            await replica.WaitUntilAsync(
+                () => replica.Status.Leader.IsNone,
+                isBackground: true,
+                cancellationToken: Stopping
+            )
+        )
         {
-            hasLeader =
-                await replica.WaitUntilAsync(
-                    () => replica.Status.Leader.IsNone,
-                    isBackground: true,
-                    cancellationToken: Stopping
-                )
-                && await replica.WaitUntilAsync(
-                    () => !replica.Status.Leader.IsNone,
-                    durationMs,
-                    cancellationToken: Stopping
-                );
+            bool hasLeaderAgain = await replica.WaitUntilAsync(
+                () => !replica.Status.Leader.IsNone,
+                durationMs,
+                cancellationToken: Stopping
+            );
+            if (!hasLeaderAgain)
+            {
+                return;
+            }
         }
     }
 }

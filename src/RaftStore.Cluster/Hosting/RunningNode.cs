@@ -94,17 +94,10 @@ internal sealed class RunningNode : IDisposable
     )
     {
         Stopwatch watch = Stopwatch.StartNew();
-        (
-            PeerNetwork network,
-            NodeClock clock,
-            ActiveClientCounter clients,
-            FaultInjector? faults,
-            ILogger log,
-            MemoryBudget budget,
-            _,
-            _,
-            _
-        ) = dependencies;
+        PeerNetwork network = dependencies.Network;
+        NodeClock clock = dependencies.Clock;
+        FaultInjector? faults = dependencies.Faults;
+        ILogger log = dependencies.Log;
         Supervisor supervisor = dependencies.Supervisor;
         RecoveredNode recovered = NodeRecovery.Recover(
             files,
@@ -131,6 +124,8 @@ internal sealed class RunningNode : IDisposable
             {
                 Incarnation = network.Incarnation,
             };
+            // The transport and the replica need each other, so the transport learns of the replica through this
+            // variable.
             Replica? started = null;
             PeerTransport transport = new(
                 self,
@@ -141,10 +136,23 @@ internal sealed class RunningNode : IDisposable
                 supervisor,
                 network.Log
             );
-            NodeOptions options = MakeOptions(settings, directory.Identity!, budget, clock, dependencies.Observer);
+            NodeOptions options = MakeOptions(
+                settings,
+                directory.Identity!,
+                dependencies.Budget,
+                clock,
+                dependencies.Observer
+            );
             Replica replica = new(options, recovered.Start, faults?.Over(transport) ?? transport);
             Volatile.Write(ref started, replica);
-            NodeRuntime runtime = new(replica, recovered.Start.Log, supervisor, clock, clients, dependencies.Tuning);
+            NodeRuntime runtime = new(
+                replica,
+                recovered.Start.Log,
+                supervisor,
+                clock,
+                dependencies.Clients,
+                dependencies.Tuning
+            );
             faults?.Drive(runtime);
             RunningNode running = new(
                 identity,
@@ -209,7 +217,7 @@ internal sealed class RunningNode : IDisposable
             throw new StorageIoException(
                 "fdatasync",
                 _directory,
-                -1,
+                offsetBytes: -1,
                 TimedOutErrno,
                 "the disk hangs, and the node was told to stop"
             );

@@ -82,6 +82,7 @@ internal sealed class StatusLogger
     /// <summary>Logs until the node stops.</summary>
     public async Task RunAsync()
     {
+        // Check does the logging: the wait calls it whenever the status changes.
         while (await _replica.WaitUntilAsync(Check, isBackground: true))
         {
             await Task.Delay(IntervalMs);
@@ -259,11 +260,8 @@ internal sealed class StatusLogger
 
     private void NoteSmallMembers(ReplicaStatus before, ReplicaStatus now)
     {
-        foreach (
-            SmallMember small in now.SmallMembers.ExceptBy(before.SmallMembers.Select(known => known.Id), member =>
-                member.Id
-            )
-        )
+        IEnumerable<NodeId> alreadyLogged = before.SmallMembers.Select(member => member.Id);
+        foreach (SmallMember small in now.SmallMembers.ExceptBy(alreadyLogged, member => member.Id))
         {
             string name = now.Configuration.Find(small.Id)?.Name ?? small.Id.ToString();
             string effect = now.Configuration.IsVoter(small.Id)
@@ -335,8 +333,8 @@ internal sealed class StatusLogger
             NodeLog.SnapshotSpaceExhausted(
                 _log,
                 _directory,
-                shortage.FreeBytes >> 20,
-                shortage.NeededBytes >> 20,
+                freeMiB: shortage.FreeBytes >> 20,
+                neededMiB: shortage.NeededBytes >> 20,
                 now.DurableIndex,
                 now.Term
             );

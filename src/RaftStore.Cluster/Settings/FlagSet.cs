@@ -59,7 +59,9 @@ internal sealed class FlagSet
     private readonly Dictionary<string, (string Text, string Source)> _values = [];
     private readonly List<FlagDefinition> _declared = [];
 
-    /// <summary>Every flag, in the order of <see cref="ServerSettings"/>.</summary>
+    /// <summary>
+    /// Every flag, in the order of <see cref="ServerSettings"/>, whose property initializers declare them.
+    /// </summary>
     public static IReadOnlyList<FlagDefinition> All { get; } = new ServerSettings().Flags._declared;
 
     /// <summary>Every name that <see cref="TrySet"/> accepts.</summary>
@@ -129,7 +131,12 @@ internal sealed class FlagSet
         string[] entries = Text(group, name, placeholder, description, shownDefault)
             ?.Split(',', StringSplitOptions.TrimEntries)
             ?? [];
-        return entries.Contains("") ? throw Invalid(name, "has an empty entry: remove the extra comma.") : [.. entries];
+        if (entries.Contains(""))
+        {
+            throw Invalid(name, "has an empty entry: remove the extra comma.");
+        }
+
+        return [.. entries];
     }
 
     /// <summary>A flag without a value, off by default.</summary>
@@ -146,16 +153,25 @@ internal sealed class FlagSet
     public string Choice(FlagGroup group, string name, string[] choices, string description)
     {
         string choice = Text(group, name, string.Join('|', choices), description, choices[0]) ?? choices[0];
-        return choices.Contains(choice) ? choice : throw Invalid(name, $"must be {string.Join(" or ", choices)}.");
+        if (!choices.Contains(choice))
+        {
+            throw Invalid(name, $"must be {string.Join(" or ", choices)}.");
+        }
+
+        return choice;
     }
 
     /// <summary>A version in the form major.minor.patch.</summary>
     public Version Version(FlagGroup group, string name, Version fallback, string description)
     {
         string text = Text(group, name, "X.Y.Z", description, fallback.ToString()) ?? fallback.ToString();
-        return System.Version.TryParse(text, out Version? version) && version is { Build: >= 0, Revision: < 0 }
-            ? version
-            : throw Invalid(name, $"must be three numbers, such as {fallback}.");
+        // A part that the text lacks is -1. Build is the third part, and Revision the fourth.
+        if (System.Version.TryParse(text, out Version? version) && version is { Build: >= 0, Revision: < 0 })
+        {
+            return version;
+        }
+
+        throw Invalid(name, $"must be three numbers, such as {fallback}.");
     }
 
     /// <summary>A duration in milliseconds, from <paramref name="min"/> to <paramref name="max"/>.</summary>
@@ -209,10 +225,16 @@ internal sealed class FlagSet
         string? shownDefault = null
     )
     {
-        if (
-            Declare(group, name, "SIZE", description, (fallback, min, max), ByteSizes.FormatSize, shownDefault)
-            is not { } text
-        )
+        string? text = Declare(
+            group,
+            name,
+            "SIZE",
+            description,
+            (fallback, min, max),
+            ByteSizes.FormatSize,
+            shownDefault
+        );
+        if (text is null)
         {
             return fallback;
         }
@@ -225,7 +247,12 @@ internal sealed class FlagSet
             );
         }
 
-        return bytes >= min && bytes <= max ? bytes : throw Invalid(name, $"must be from {min} to {max} bytes.");
+        if (bytes < min || bytes > max)
+        {
+            throw Invalid(name, $"must be from {min} to {max} bytes.");
+        }
+
+        return bytes;
     }
 
     /// <summary>A whole number from <paramref name="min"/> to <paramref name="max"/>.</summary>
@@ -239,26 +266,27 @@ internal sealed class FlagSet
         string? shownDefault = null
     )
     {
-        if (
-            Declare(
-                group,
-                name,
-                "NUMBER",
-                description,
-                (fallback, min, max),
-                number => number.ToString(CultureInfo.InvariantCulture),
-                shownDefault
-            )
-            is not { } text
-        )
+        string? text = Declare(
+            group,
+            name,
+            "NUMBER",
+            description,
+            (fallback, min, max),
+            number => number.ToString(CultureInfo.InvariantCulture),
+            shownDefault
+        );
+        if (text is null)
         {
             return fallback;
         }
 
         NumberStyles style = min < 0 ? NumberStyles.AllowLeadingSign : NumberStyles.None;
-        return int.TryParse(text, style, CultureInfo.InvariantCulture, out int value) && value >= min && value <= max
-            ? value
-            : throw Invalid(name, $"must be a whole number from {min} to {max}.");
+        if (!int.TryParse(text, style, CultureInfo.InvariantCulture, out int value) || value < min || value > max)
+        {
+            throw Invalid(name, $"must be a whole number from {min} to {max}.");
+        }
+
+        return value;
     }
 
     private int ParseDuration(string name, string text, int min, int max)
@@ -268,9 +296,12 @@ internal sealed class FlagSet
             throw Invalid(name, "is not a duration: write a whole number with ms, s, m or h, such as 100ms.");
         }
 
-        return milliseconds >= min && milliseconds <= max
-            ? (int)milliseconds
-            : throw Invalid(name, $"must be from {min}ms to {max}ms.");
+        if (milliseconds < min || milliseconds > max)
+        {
+            throw Invalid(name, $"must be from {min}ms to {max}ms.");
+        }
+
+        return (int)milliseconds;
     }
 
     /// <summary>Declares a numeric flag. A default of 0 is shown as "none".</summary>
@@ -294,6 +325,7 @@ internal sealed class FlagSet
             )
         );
 
+    /// <summary>Declares a flag, and returns the text that was given for it; null if none was given.</summary>
     private string? Declare(FlagDefinition flag)
     {
         _declared.Add(flag);
@@ -302,8 +334,12 @@ internal sealed class FlagSet
             return null;
         }
 
-        return value.Text.Trim() is { Length: > 0 } text
-            ? text
-            : throw Invalid(flag.Name, "is empty: give it a value, or leave it out for the default.");
+        string text = value.Text.Trim();
+        if (text.Length == 0)
+        {
+            throw Invalid(flag.Name, "is empty: give it a value, or leave it out for the default.");
+        }
+
+        return text;
     }
 }

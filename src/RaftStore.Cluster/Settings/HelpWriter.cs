@@ -17,6 +17,12 @@ public sealed class HelpWriter(int terminalWidth)
     /// <summary>A longer name gets its own line, so that the descriptions keep most of the width.</summary>
     private const int MaxNameWidth = 26;
 
+    /// <summary>The spaces before each line of a table or an example.</summary>
+    private const string Indent = "  ";
+
+    /// <summary>The spaces between the two columns of a table.</summary>
+    private const int GapWidth = 2;
+
     private readonly int _width = terminalWidth > 0 ? Math.Clamp(terminalWidth, 2 * MaxNameWidth, MaxWidth) : MaxWidth;
     private readonly List<string> _blocks = [];
 
@@ -32,13 +38,10 @@ public sealed class HelpWriter(int terminalWidth)
     {
         if (text.Length > 0)
         {
-            _blocks.Add(
-                $"{title}:\n"
-                    + string.Join(
-                        '\n',
-                        text.ReplaceLineEndings("\n").Split('\n').Select(line => ("  " + line).TrimEnd())
-                    )
-            );
+            IEnumerable<string> lines = text.ReplaceLineEndings("\n")
+                .Split('\n')
+                .Select(line => (Indent + line).TrimEnd());
+            _blocks.Add($"{title}:\n" + string.Join('\n', lines));
         }
     }
 
@@ -50,17 +53,15 @@ public sealed class HelpWriter(int terminalWidth)
     {
         (string Name, string Text)[] all = [.. rows];
         int column = Math.Min(MaxNameWidth, all.Select(row => row.Name.Length).Append(nameWidth).Max());
-        string newLine = "\n" + new string(' ', column + 2);
-        Verbatim(
-            title,
-            string.Join(
-                '\n',
-                all.Select(row =>
-                    (row.Name.Length > column ? row.Name + newLine : row.Name.PadRight(column + 2))
-                    + Wrap(row.Text, _width - column - 4).Replace("\n", newLine)
-                )
-            )
-        );
+        int textWidth = _width - Indent.Length - column - GapWidth;
+        string newLine = "\n" + new string(' ', column + GapWidth);
+        Verbatim(title, string.Join('\n', all.Select(FormatRow)));
+
+        string FormatRow((string Name, string Text) row)
+        {
+            string name = row.Name.Length > column ? row.Name + newLine : row.Name.PadRight(column + GapWidth);
+            return name + Wrap(row.Text, textWidth).Replace("\n", newLine);
+        }
     }
 
     /// <summary>The whole help, ending with a newline.</summary>

@@ -120,9 +120,9 @@ internal sealed record ServerSettings(FlagSet Flags)
         Flags.Number(
             FlagGroup.Joining,
             "bootstrap-expect",
-            0,
-            1,
-            MaxInitialMembers,
+            fallback: 0,
+            min: 1,
+            max: MaxInitialMembers,
             "How many new nodes --discover must find, including this one, before they bootstrap a cluster; the same "
                 + "number on all. If there are more, the first by name are the initial members and the others join "
                 + "as spares. Without it, this node only joins."
@@ -132,9 +132,9 @@ internal sealed record ServerSettings(FlagSet Flags)
         Flags.DurationOrNone(
             FlagGroup.Joining,
             "dead-member-timeout",
-            Minute,
-            Second,
-            500 * Hour,
+            fallback: Minute,
+            min: Second,
+            max: 500 * Hour,
             "How long a voter must be gone before a node that has joined with --discover takes its place. Until "
                 + "then, such a node waits as a spare, unless the cluster has fewer voters than its setting "
                 + "'voters'. A spare that is gone for this long is removed. With 'none', nobody is replaced, and "
@@ -169,9 +169,9 @@ internal sealed record ServerSettings(FlagSet Flags)
         Flags.Duration(
             FlagGroup.Placement,
             "read-replica-timeout",
-            10 * Minute,
-            Second,
-            500 * Hour,
+            fallback: 10 * Minute,
+            min: Second,
+            max: 500 * Hour,
             "While this node leads, it removes a read replica that has been silent for this long. If the replica returns, it joins again."
         );
 
@@ -189,9 +189,9 @@ internal sealed record ServerSettings(FlagSet Flags)
         Flags.Number(
             FlagGroup.Placement,
             "leader-priority",
-            0,
-            -MaxLeaderPriority,
-            MaxLeaderPriority,
+            fallback: 0,
+            min: -MaxLeaderPriority,
+            max: MaxLeaderPriority,
             "Leadership moves to a voter with the highest priority, once that voter has been healthy for a while.",
             "0"
         );
@@ -283,9 +283,9 @@ internal sealed record ServerSettings(FlagSet Flags)
         Flags.Duration(
             FlagGroup.Tls,
             "login-ttl",
-            12 * Hour,
-            Second,
-            500 * Hour,
+            fallback: 12 * Hour,
+            min: Second,
+            max: 500 * Hour,
             "How long a login lasts. Then clients log in again."
         );
 
@@ -311,9 +311,9 @@ internal sealed record ServerSettings(FlagSet Flags)
         Flags.Size(
             FlagGroup.Monitoring,
             "audit-log-size",
-            100 * MiB,
-            64 * KiB,
-            TiB,
+            fallback: 100 * MiB,
+            min: 64 * KiB,
+            max: TiB,
             "The size at which the audit log is rotated to FILE.1. Ten such files are kept. A pipe or standard output is never rotated."
         );
 
@@ -358,9 +358,9 @@ internal sealed record ServerSettings(FlagSet Flags)
         Flags.Duration(
             FlagGroup.Timeouts,
             "heartbeat-interval",
-            100,
-            10,
-            Minute,
+            fallback: 100,
+            min: 10,
+            max: Minute,
             "The time between a leader's heartbeats: at most a third of --election-timeout-min."
         );
 
@@ -368,9 +368,9 @@ internal sealed record ServerSettings(FlagSet Flags)
         Flags.Duration(
             FlagGroup.Timeouts,
             "election-timeout-min",
-            Second,
-            30,
-            10 * Minute,
+            fallback: Second,
+            min: 30,
+            max: 10 * Minute,
             "The shortest time without a leader before a node starts an election."
         );
 
@@ -378,9 +378,9 @@ internal sealed record ServerSettings(FlagSet Flags)
         Flags.Duration(
             FlagGroup.Timeouts,
             "election-timeout-max",
-            2 * Second,
-            30,
-            10 * Minute,
+            fallback: 2 * Second,
+            min: 30,
+            max: 10 * Minute,
             "The longest time without a leader before a node starts an election. Each node picks a random time in this range.",
             "twice --election-timeout-min"
         );
@@ -389,9 +389,9 @@ internal sealed record ServerSettings(FlagSet Flags)
         Flags.Duration(
             FlagGroup.Timeouts,
             "request-timeout",
-            5 * Second,
-            10,
-            10 * Minute,
+            fallback: 5 * Second,
+            min: 10,
+            max: 10 * Minute,
             "How long a request may wait for the cluster before it fails with 503 or 504."
         );
 
@@ -399,9 +399,9 @@ internal sealed record ServerSettings(FlagSet Flags)
         Flags.Size(
             FlagGroup.Storage,
             "max-memory",
-            MemoryBudget.DefaultBytes,
-            128 * MiB,
-            TiB,
+            fallback: MemoryBudget.DefaultBytes,
+            min: 128 * MiB,
+            max: TiB,
             "This node's memory for keys, history, log, requests, responses and watches. The voter with the least memory determines the cluster's quota.",
             "three quarters of the container's limit, or DOTNET_GCHeapHardLimit, or the machine's memory"
         );
@@ -420,9 +420,9 @@ internal sealed record ServerSettings(FlagSet Flags)
         Flags.Size(
             FlagGroup.Storage,
             "quota",
-            0,
-            16 * KiB,
-            TiB,
+            fallback: 0,
+            min: 16 * KiB,
+            max: TiB,
             "The largest store that this node can hold. At this size, the whole cluster is read-only until you clear "
                 + "readOnly, as in etcd. Without it, only the cluster's setting quotaBytes applies, which accepts "
                 + "puts again as soon as there is space."
@@ -432,9 +432,9 @@ internal sealed record ServerSettings(FlagSet Flags)
         Flags.Size(
             FlagGroup.Storage,
             "snapshot-log-size",
-            256 * MiB,
-            64 * KiB,
-            TiB,
+            fallback: 256 * MiB,
+            min: 64 * KiB,
+            max: TiB,
             "Takes a snapshot once the log is longer than this and than the last snapshot, or would be slow to replay."
         );
 
@@ -442,9 +442,9 @@ internal sealed record ServerSettings(FlagSet Flags)
         Flags.Size(
             FlagGroup.Storage,
             "log-retention-size",
-            GiB,
-            0,
-            TiB,
+            fallback: GiB,
+            min: 0,
+            max: TiB,
             "How much log a leader keeps for members that are behind. A member that needs more gets a snapshot."
         );
 
@@ -461,9 +461,9 @@ internal sealed record ServerSettings(FlagSet Flags)
         Flags.Duration(
             FlagGroup.Backups,
             "backup-interval",
-            Hour,
-            Second,
-            500 * Hour,
+            fallback: Hour,
+            min: Second,
+            max: 500 * Hour,
             "The time between two full backups."
         );
 
@@ -471,9 +471,9 @@ internal sealed record ServerSettings(FlagSet Flags)
         Flags.Duration(
             FlagGroup.Backups,
             "backup-archive-interval",
-            5 * Second,
-            100,
-            Hour,
+            fallback: 5 * Second,
+            min: 100,
+            max: Hour,
             "How often new changes are archived. If all nodes are destroyed, the changes of about this period are lost."
         );
 
@@ -481,9 +481,9 @@ internal sealed record ServerSettings(FlagSet Flags)
         Flags.Number(
             FlagGroup.Backups,
             "backup-keep",
-            24,
-            1,
-            10_000,
+            fallback: 24,
+            min: 1,
+            max: 10_000,
             "How many of the newest verified backups to keep, with all changes since the oldest of them."
         );
 
@@ -491,9 +491,9 @@ internal sealed record ServerSettings(FlagSet Flags)
         Flags.Number(
             FlagGroup.Backups,
             "backup-keep-hourly",
-            24,
-            0,
-            10_000,
+            fallback: 24,
+            min: 0,
+            max: 10_000,
             "Also keeps the last backup of each hour, for this many hours that have a backup."
         );
 
@@ -501,9 +501,9 @@ internal sealed record ServerSettings(FlagSet Flags)
         Flags.Number(
             FlagGroup.Backups,
             "backup-keep-daily",
-            7,
-            0,
-            10_000,
+            fallback: 7,
+            min: 0,
+            max: 10_000,
             "Also keeps the last backup of each day in UTC, for this many days that have a backup."
         );
 
@@ -511,9 +511,9 @@ internal sealed record ServerSettings(FlagSet Flags)
         Flags.Number(
             FlagGroup.Backups,
             "backup-keep-weekly",
-            4,
-            0,
-            10_000,
+            fallback: 4,
+            min: 0,
+            max: 10_000,
             "Also keeps the last backup of each week from Monday to Sunday, for this many weeks that have a backup."
         );
 
@@ -539,9 +539,9 @@ internal sealed record ServerSettings(FlagSet Flags)
         Flags.Size(
             FlagGroup.Backups,
             "backup-rate",
-            16 * MiB,
-            64 * KiB,
-            TiB,
+            fallback: 16 * MiB,
+            min: 64 * KiB,
+            max: TiB,
             "Bytes per second at which a full backup is written and read back. Changes are archived at up to four times this rate."
         );
 
@@ -549,9 +549,9 @@ internal sealed record ServerSettings(FlagSet Flags)
         Flags.Duration(
             FlagGroup.Overload,
             "queue-delay-target",
-            20,
-            1,
-            Minute,
+            fallback: 20,
+            min: 1,
+            max: Minute,
             "Under overload, how much delay the requests in flight may add to a newcomer's. The others wait in fair queues. A higher value favours throughput."
         );
 
@@ -566,9 +566,9 @@ internal sealed record ServerSettings(FlagSet Flags)
         Flags.Number(
             FlagGroup.Overload,
             "rate-limit",
-            0,
-            0,
-            Million,
+            fallback: 0,
+            min: 0,
+            max: Million,
             "Requests per second of one client: a user or token, or an address without one. Further requests get 429. 0 means no limit."
         );
 
@@ -576,9 +576,9 @@ internal sealed record ServerSettings(FlagSet Flags)
         Flags.Size(
             FlagGroup.Overload,
             "byte-rate-limit",
-            0,
-            KiB,
-            GiB,
+            fallback: 0,
+            min: KiB,
+            max: GiB,
             "Bytes per second that one client may send and receive. Above this rate, its requests get 429."
         );
 
@@ -586,9 +586,9 @@ internal sealed record ServerSettings(FlagSet Flags)
         Flags.Number(
             FlagGroup.Overload,
             "client-connection-limit",
-            0,
-            1,
-            Million,
+            fallback: 0,
+            min: 1,
+            max: Million,
             "The maximum number of connections from one address. Further connections are closed at once."
         );
 
@@ -596,9 +596,9 @@ internal sealed record ServerSettings(FlagSet Flags)
         Flags.Number(
             FlagGroup.Overload,
             "client-watch-limit",
-            0,
-            1,
-            Million,
+            fallback: 0,
+            min: 1,
+            max: Million,
             "The limit on watches per client. Further watches get 429."
         );
 
@@ -606,9 +606,9 @@ internal sealed record ServerSettings(FlagSet Flags)
         Flags.Number(
             FlagGroup.Overload,
             "connection-limit",
-            16_384,
-            1,
-            Million,
+            fallback: 16_384,
+            min: 1,
+            max: Million,
             "The maximum number of client connections. At the limit, a new one is closed, or replaces one from the address with the most connections."
         );
 
@@ -636,9 +636,9 @@ internal sealed record ServerSettings(FlagSet Flags)
         Flags.Duration(
             FlagGroup.Etcd,
             "etcd-progress-interval",
-            10 * Minute,
-            100,
-            Hour,
+            fallback: 10 * Minute,
+            min: 100,
+            max: Hour,
             "How often an idle watch of etcd's API reports its progress, if it asks for that. It reports earlier if the store's revision has moved."
         );
 

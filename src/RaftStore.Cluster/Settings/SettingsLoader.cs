@@ -47,6 +47,7 @@ internal static class SettingsLoader
             );
         }
 
+        int zoneRank = given.LeaderZones.IndexOf(given.Zone);
         return WithTimeouts(given) with
         {
             DataPath = Path.GetFullPath(flags.Has("data") ? given.DataPath : Path.Combine("data", given.Name)),
@@ -60,9 +61,7 @@ internal static class SettingsLoader
             InitialMembers = listed.IsEmpty ? [new InitialMember(given.Name, peerAdvertise)] : listed,
             AreInitialMembersGiven = !listed.IsEmpty,
             Join = join,
-            LeaderPriority = given.LeaderZones.IndexOf(given.Zone) is >= 0 and int place
-                ? given.LeaderZones.Length - place
-                : given.LeaderPriority,
+            LeaderPriority = zoneRank >= 0 ? given.LeaderZones.Length - zoneRank : given.LeaderPriority,
             Discover = discover,
             Advertise = Advertise(flags, given.Advertise, listen, isAlone: !joins && listed.Length <= 1),
             PeerAdvertise = peerAdvertise,
@@ -147,11 +146,14 @@ internal static class SettingsLoader
     {
         if (url is null)
         {
-            return flags.Has("bootstrap-expect")
-                ? throw new SettingsException(
+            if (flags.Has("bootstrap-expect"))
+            {
+                throw new SettingsException(
                     "--bootstrap-expect needs --discover to find the other nodes. Give both, or list the members with --cluster."
-                )
-                : null;
+                );
+            }
+
+            return null;
         }
 
         if (Array.Find(["cluster", "join"], flags.Has) is { } other)
@@ -322,13 +324,22 @@ internal static class SettingsLoader
 
     private static TlsPaths? ClientTls(ServerSettings given, ClientUrl[] listen)
     {
-        foreach (ClientUrl url in listen.Where(url => url.IsTls != given.Flags.Has("tls-cert")))
+        bool hasCertificate = given.Flags.Has("tls-cert");
+        foreach (ClientUrl url in listen)
         {
-            throw new SettingsException(
-                url.IsTls
-                    ? $"--listen {url} needs a certificate: give --tls-cert and --tls-key, or use http://."
-                    : $"--listen {url} would not use the certificate in --tls-cert: use https://, also for every other address in --listen."
-            );
+            if (url.IsTls && !hasCertificate)
+            {
+                throw new SettingsException(
+                    $"--listen {url} needs a certificate: give --tls-cert and --tls-key, or use http://."
+                );
+            }
+
+            if (!url.IsTls && hasCertificate)
+            {
+                throw new SettingsException(
+                    $"--listen {url} would not use the certificate in --tls-cert: use https://, also for every other address in --listen."
+                );
+            }
         }
 
         return given.TlsCertificate is null
@@ -336,7 +347,7 @@ internal static class SettingsLoader
             : new TlsPaths(given.TlsCertificate, given.TlsKey!, given.TlsClientCa);
     }
 
-    private static ClientUrl[] Listen(FlagSet flags, ImmutableArray<string> urls, bool insecure)
+    private static ClientUrl[] Listen(FlagSet flags, ImmutableArray<string> urls, bool mayBePublic)
     {
         if (urls.Length == 0)
         {
@@ -347,7 +358,7 @@ internal static class SettingsLoader
         for (int i = 0; i < urls.Length; i++)
         {
             endpoints[i] = ParseUrl(flags, "listen", urls[i]);
-            CheckBindable(flags, "listen", endpoints[i].Endpoint, insecure);
+            CheckBindable(flags, "listen", endpoints[i].Endpoint, mayBePublic);
             if (endpoints[i].Endpoint is { Port: 0, Address: null })
             {
                 throw flags.Invalid(
@@ -388,7 +399,7 @@ internal static class SettingsLoader
                 .Distinct(),
         ];
 
-    private static HostPort PeerListen(FlagSet flags, string given, InitialMember? own, bool insecure)
+    private static HostPort PeerListen(FlagSet flags, string given, InitialMember? own, bool mayBePublic)
     {
         string text = given.Length > 0 ? given : own?.PeerAddress ?? DefaultPeerListen;
         if (!HostPort.TryParse(text, out HostPort endpoint))
@@ -398,9 +409,9 @@ internal static class SettingsLoader
 
         if (given.Length > 0)
         {
-            CheckBindable(flags, "peer-listen", endpoint, insecure);
+            CheckBindable(flags, "peer-listen", endpoint, mayBePublic);
         }
-        else if (!endpoint.IsBindable || (!endpoint.IsLoopback && !insecure))
+        else if (!endpoint.IsBindable || (!endpoint.IsLoopback && !mayBePublic))
         {
             throw new SettingsException(
                 $"--peer-listen is missing: this node's address in --cluster, {text}, is not on loopback. Give the address to "
@@ -459,9 +470,12 @@ internal static class SettingsLoader
         if (given.Length > 0)
         {
             ClientUrl url = ParseUrl(flags, "advertise", given);
-            return url.Endpoint is { Port: not 0, IsEveryAddress: false }
-                ? url.ToString()
-                : throw flags.Invalid("advertise", "is not a URL that clients can use: give one host and one port.");
+            if (url.Endpoint.Port == 0 || url.Endpoint.IsEveryAddress)
+            {
+                throw flags.Invalid("advertise", "is not a URL that clients can use: give one host and one port.");
+            }
+
+            return url.ToString();
         }
 
         if (listen[0].Endpoint.IsEveryAddress)
@@ -471,11 +485,14 @@ internal static class SettingsLoader
             );
         }
 
-        return listen[0].Endpoint.Port != 0 || isAlone
-            ? listen[0].ToString()
-            : throw new SettingsException(
+        if (listen[0].Endpoint.Port == 0 && !isAlone)
+        {
+            throw new SettingsException(
                 "--advertise is missing: with port 0 in --listen, other nodes cannot tell clients where this one is."
             );
+        }
+
+        return listen[0].ToString();
     }
 
     private static ServerSettings WithTimeouts(ServerSettings given)
@@ -484,9 +501,11 @@ internal static class SettingsLoader
         int maxMs = given.Flags.Has("election-timeout-max")
             ? given.MaxElectionTimeoutMs
             : Math.Min(2 * minMs, MaxElectionTimeoutMs);
+        // Three heartbeats must fit in the election timeout, so that losing two does not trigger an election.
+        int maxHeartbeatMs = minMs / 3;
         int heartbeatMs = given.Flags.Has("heartbeat-interval")
             ? given.HeartbeatMs
-            : Math.Min(given.HeartbeatMs, minMs / 3);
+            : Math.Min(given.HeartbeatMs, maxHeartbeatMs);
         if (minMs > maxMs)
         {
             throw new SettingsException(
@@ -494,16 +513,18 @@ internal static class SettingsLoader
             );
         }
 
-        // Three heartbeats must fit in the election timeout, so that losing two does not trigger an election.
-        return heartbeatMs > minMs / 3
-            ? throw new SettingsException(
-                $"--heartbeat-interval {heartbeatMs}ms is too long: use at most {minMs / 3}ms, or raise --election-timeout-min."
-            )
-            : given with
-            {
-                HeartbeatMs = heartbeatMs,
-                MaxElectionTimeoutMs = maxMs,
-            };
+        if (heartbeatMs > maxHeartbeatMs)
+        {
+            throw new SettingsException(
+                $"--heartbeat-interval {heartbeatMs}ms is too long: use at most {maxHeartbeatMs}ms, or raise --election-timeout-min."
+            );
+        }
+
+        return given with
+        {
+            HeartbeatMs = heartbeatMs,
+            MaxElectionTimeoutMs = maxMs,
+        };
     }
 
     private static void CheckPortsDiffer(FlagSet flags, ClientUrl[] listen, HostPort peerListen)
@@ -517,7 +538,9 @@ internal static class SettingsLoader
         }
     }
 
-    private static void CheckBindable(FlagSet flags, string name, HostPort endpoint, bool insecure)
+    /// <summary>Checks the address in <c>--listen</c> or <c>--peer-listen</c>.</summary>
+    /// <param name="mayBePublic">True with TLS or <c>--insecure</c>, which allow addresses other than loopback.</param>
+    private static void CheckBindable(FlagSet flags, string name, HostPort endpoint, bool mayBePublic)
     {
         if (!endpoint.IsBindable)
         {
@@ -528,7 +551,7 @@ internal static class SettingsLoader
             );
         }
 
-        if (!endpoint.IsLoopback && !insecure)
+        if (!endpoint.IsLoopback && !mayBePublic)
         {
             throw new SettingsException(
                 $"{flags.SourceOf(name)} {endpoint.Host} is open to other machines: use 127.0.0.1, or "
@@ -537,11 +560,16 @@ internal static class SettingsLoader
         }
     }
 
-    private static ClientUrl ParseUrl(FlagSet flags, string name, string url) =>
-        ClientUrl.TryParse(url, out ClientUrl parsed)
-            ? parsed
-            : throw flags.Invalid(
+    private static ClientUrl ParseUrl(FlagSet flags, string name, string url)
+    {
+        if (!ClientUrl.TryParse(url, out ClientUrl parsed))
+        {
+            throw flags.Invalid(
                 name,
                 "has an invalid URL: use http://HOST:PORT or https://HOST:PORT, with a port up to 65535 and without a path."
             );
+        }
+
+        return parsed;
+    }
 }

@@ -13,7 +13,7 @@ internal static class CertificateChecks
     /// <summary>OpenSSL refuses shorter RSA keys at its usual security level.</summary>
     private const int MinRsaBits = 2048;
 
-    /// <summary>The curves of ECDSA in RFC 8446, section 4.2.3.</summary>
+    /// <summary>P-256, P-384 and P-521: the curves of ECDSA in RFC 8446, section 4.2.3.</summary>
     private static readonly string?[] TlsCurves = ["1.2.840.10045.3.1.7", "1.3.132.0.34", "1.3.132.0.35"];
 
     /// <summary>RSA with MD5, RSA with SHA-1, and ECDSA with SHA-1 (RFC 3279, section 2.2).</summary>
@@ -84,6 +84,8 @@ internal static class CertificateChecks
             .Extensions.OfType<X509EnhancedKeyUsageExtension>()
             .All(usage => usage.EnhancedKeyUsages[ServerAuth.Value!] is not null);
         X509Certificate2? old = current?.Certificate.TargetCertificate;
+        // The root CA that clients presumably trust. If another CA has issued the new certificate, clients need that
+        // CA's certificate too.
         string? knownRoot = current?.Certificate.IntermediateCertificates.LastOrDefault()?.Issuer
             ?? current?.Authorities?.FirstOrDefault(authority => authority.Subject == old!.Issuer)?.Subject;
         bool lacksChain =
@@ -91,7 +93,7 @@ internal static class CertificateChecks
             && knownRoot != own.Issuer
             && credentials.Certificate.IntermediateCertificates.Count == 0
             && credentials.Authorities?.Any(authority => authority.Subject == own.Issuer) != true;
-        bool lostIssuer = old is not null && old.Issuer != old.Subject && own.Issuer == own.Subject;
+        bool becameSelfSigned = old is not null && old.Issuer != old.Subject && own.Issuer == own.Subject;
         string host = ClientUrl.TryParse(settings.Advertise, out ClientUrl url) ? url.Endpoint.Host : "";
         return new[]
         {
@@ -99,7 +101,7 @@ internal static class CertificateChecks
             CheckKey(own),
             CheckIssuers(credentials),
             DescribeFaults(ChainFaults(credentials, TrustAnchors.PolicyFor([])) & ~TrustAnchors.UnknownCa),
-            lostIssuer ? "is self-signed, unlike the one in use: if clients trust it, restart the node" : null,
+            becameSelfSigned ? "is self-signed, unlike the one in use: if clients trust it, restart the node" : null,
             lacksChain
                 ? $"comes without the certificate of {own.Issuer}: append that to the file; if clients trust it as a root, restart the node"
                 : null,
@@ -166,7 +168,7 @@ internal static class CertificateChecks
             return "or its CA is signed with SHA-1 or MD5: ask for a signature with SHA-256";
         }
 
-        if (issuers.Any(issuer => RsaBitsOf(issuer) < MinRsaBits))
+        if (issuers.Any(issuer => RsaBitsOf(issuer) is < MinRsaBits))
         {
             return $"has a CA whose RSA key is shorter than {MinRsaBits} bits: use another CA";
         }
@@ -179,17 +181,19 @@ internal static class CertificateChecks
         return null;
     }
 
+    /// <returns>Null if the key is not an RSA key.</returns>
     private static int? RsaBitsOf(X509Certificate2 certificate)
     {
         using RSA? key = certificate.GetRSAPublicKey();
         return key?.KeySize;
     }
 
+    /// <returns>Why TLS cannot use the certificate's key; null if it can.</returns>
     private static string? CheckKey(X509Certificate2 certificate)
     {
         int? bits = RsaBitsOf(certificate);
         using ECDsa? curveKey = certificate.GetECDsaPublicKey();
-        if (bits < MinRsaBits)
+        if (bits is < MinRsaBits)
         {
             return $"has an RSA key of {bits} bits: use at least {MinRsaBits}";
         }

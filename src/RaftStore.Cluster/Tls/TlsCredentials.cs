@@ -25,7 +25,7 @@ internal sealed record TlsCredentials(SslStreamCertificateContext Certificate, X
     public DateTime? CaNotAfter => CaValidity?.NotAfter;
 
     /// <summary>The earlier of <see cref="NotAfter"/> and <see cref="CaNotAfter"/>.</summary>
-    public DateTime FirstExpiry => CaNotAfter < NotAfter ? CaNotAfter.Value : NotAfter;
+    public DateTime FirstExpiry => CaNotAfter is { } ca && ca < NotAfter ? ca : NotAfter;
 
     private Validity? CaValidity { get; init; }
 

@@ -15,14 +15,20 @@ internal sealed class TlsFiles : IDisposable
     /// </summary>
     private static readonly TimeSpan ReloadInterval = TimeSpan.FromSeconds(2);
 
-    private readonly Lock _looking = new();
+    private readonly Lock _reloading = new();
     private readonly TlsPaths _paths;
     private readonly Func<TlsCredentials, TlsCredentials?, IEnumerable<string>> _findFaults;
     private readonly ILogger _log;
     private readonly ITimer _timer;
+
+    /// <summary>The files' contents at the last reload; null makes the next reload treat them as changed.</summary>
     private PemTexts? _seen;
-    private DateTime _warned;
+
+    private DateTime _warnedAt;
+
+    /// <summary>When to try unchanged files again, because their certificate becomes valid then.</summary>
     private DateTime _retryAt = DateTime.MaxValue;
+
     private TlsCredentials _current;
 
     /// <summary>
@@ -128,13 +134,13 @@ internal sealed class TlsFiles : IDisposable
     /// <summary>Reloads the files if they have changed.</summary>
     internal void Reload()
     {
-        using Lock.Scope scope = _looking.EnterScope();
+        using Lock.Scope scope = _reloading.EnterScope();
         try
         {
             WarnBeforeExpiry();
             PemTexts? before = _seen;
 
-            // If a file is gone, the others count as new when it returns.
+            // Clear this first: if Read throws because a file is gone, the files count as changed when it returns.
             _seen = null;
             _seen = PemTexts.Read(_paths);
             if (_seen == before && DateTime.UtcNow < _retryAt)
@@ -148,14 +154,15 @@ internal sealed class TlsFiles : IDisposable
 
             // Reject the new certificate only for validation errors that the current certificate does not have. Some
             // validation errors are harmless: for example, the certificate may lack a host name that no client uses.
-            if (_findFaults(next, Current).Except(_findFaults(Current, null)).FirstOrDefault() is { } fault)
+            IEnumerable<string> newFaults = _findFaults(next, Current).Except(_findFaults(Current, null));
+            if (newFaults.FirstOrDefault() is { } fault)
             {
                 throw new CryptographicException($"It {fault}");
             }
 
             Trust.Replace(next.Authorities);
             Volatile.Write(ref _current, next);
-            _warned = default;
+            _warnedAt = default;
             _refusal = null;
             _fault = _findFaults(next, null).FirstOrDefault();
             SecurityLog.CertificateInUse(
@@ -197,9 +204,9 @@ internal sealed class TlsFiles : IDisposable
     private void WarnBeforeExpiry()
     {
         DateTime now = DateTime.UtcNow;
-        if (now - _warned > TimeSpan.FromDays(1) && Current.DescribeExpiry(Purpose, now) is { } warning)
+        if (now - _warnedAt > TimeSpan.FromDays(1) && Current.DescribeExpiry(Purpose, now) is { } warning)
         {
-            _warned = now;
+            _warnedAt = now;
             SecurityLog.CertificateExpires(_log, warning, FileNames);
         }
     }

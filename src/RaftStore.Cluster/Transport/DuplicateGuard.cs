@@ -85,7 +85,7 @@ internal sealed class DuplicateGuard(
         PeerProcess? responder = probe(member, first.Address);
         lock (_gate)
         {
-            if (responder?.IsSame(newcomer) == false)
+            if (responder is { } running && !running.IsSame(newcomer))
             {
                 throw Refuse(
                     member,
@@ -101,9 +101,11 @@ internal sealed class DuplicateGuard(
             // A slow process can miss a probe. It counts as gone only once its connections have ended, or have been
             // silent for too long.
             PeerProcess current = AcceptedFor(member);
-            bool mayRun = responder is null && contact == PeerContact.Incoming && current.IsOtherIncarnation(newcomer);
+            bool mayStillRun =
+                responder is null && contact == PeerContact.Incoming && current.IsOtherIncarnation(newcomer);
+            // Another handshake may have accepted a third process during the probe.
             bool isOvertaken = current.Incarnation != first.Incarnation && !current.IsSame(newcomer);
-            if (mayRun || isOvertaken)
+            if (mayStillRun || isOvertaken)
             {
                 throw new HandshakeException(
                     $"another process of {member.Name}, at {current.Address}, is still connected",
@@ -152,10 +154,11 @@ internal sealed class DuplicateGuard(
     }
 
     /// <summary>
-    /// A node that has just started knows no process yet, and prefers the one at the address in the member list.
+    /// The process that currently acts as the member. A node that has just started knows no process yet, and prefers
+    /// the one at the address in the member list.
     /// </summary>
     private PeerProcess AcceptedFor(Member member) =>
-        _accepted.GetValueOrDefault(member.Id, new PeerProcess(0, member.PeerAddress));
+        _accepted.GetValueOrDefault(member.Id, new PeerProcess(Incarnation: 0, member.PeerAddress));
 
     private void Accept(Member member, PeerProcess newcomer)
     {
@@ -176,7 +179,8 @@ internal sealed class DuplicateGuard(
 
     private HandshakeException Refuse(Member member, PeerProcess process, DuplicateProcess duplicate)
     {
-        if (_refused.RemoveAll(refusal => refusal.IsOf(member, process)) == 0)
+        int earlierRefusals = _refused.RemoveAll(refusal => refusal.IsOf(member, process));
+        if (earlierRefusals == 0)
         {
             PeerLog.Duplicate(log, member.Name, member.Id, duplicate.Address, duplicate.RefusedAddress);
         }

@@ -42,22 +42,27 @@ internal sealed class FrameSplitter(
     /// </summary>
     private const int MinFreeBytes = 8 << 10;
 
+    // The shared buffer. The bytes from _start to _end have been received, but not yet delivered.
     private byte[] _chunk = GC.AllocateUninitializedArray<byte>(ChunkBytes);
     private int _start;
     private int _end;
-    private byte[]? _own;
-    private int _ownFilled;
-    private int _ownLength;
-    private long _taken;
+
+    // The buffer of an unfinished long frame, or null; its bytes so far; and its declared length.
+    private byte[]? _longFrame;
+    private int _longFrameFilled;
+    private int _longFrameLength;
+
+    // What the long frame has taken from the shared memory limit.
+    private long _reservedBytes;
 
     public static ReadOnlyMemory<byte> KeepAlive { get; } = new byte[sizeof(int)];
 
     /// <summary>Returns the free space into which the next bytes are to be received; never empty.</summary>
     public Span<byte> GetBuffer()
     {
-        if (_own is not null)
+        if (_longFrame is not null)
         {
-            return _own.AsSpan(_ownFilled);
+            return _longFrame.AsSpan(_longFrameFilled);
         }
 
         if (_chunk.Length - _end < MinFreeBytes)
@@ -80,25 +85,25 @@ internal sealed class FrameSplitter(
     /// </returns>
     public string? Advance(int count)
     {
-        if (_own is null)
+        if (_longFrame is null)
         {
             _end += count;
-            return Cut();
+            return DeliverCompleteFrames();
         }
 
-        _ownFilled += count;
-        if (_ownFilled < _own.Length)
+        _longFrameFilled += count;
+        if (_longFrameFilled < _longFrame.Length)
         {
             return null;
         }
 
-        if (_ownFilled < _ownLength)
+        if (_longFrameFilled < _longFrameLength)
         {
-            return Grow(_own);
+            return Grow(_longFrame);
         }
 
-        byte[] frame = _own;
-        _own = null;
+        byte[] frame = _longFrame;
+        _longFrame = null;
         Release();
         return deliver(frame);
     }
@@ -106,27 +111,30 @@ internal sealed class FrameSplitter(
     /// <summary>Frees the memory of an unfinished frame when the connection ends.</summary>
     public void Dispose() => Release();
 
+    /// <summary>Doubles the long frame's buffer, up to the frame's length.</summary>
+    /// <returns>An error message, or null.</returns>
     private string? Grow(byte[] full)
     {
-        int more = Math.Min(full.Length, _ownLength - full.Length);
+        int more = Math.Min(full.Length, _longFrameLength - full.Length);
         if (memory?.TryTake(more) == false)
         {
             return "nodes that are not members here are sending too many long frames";
         }
 
-        _taken += more;
-        _own = GC.AllocateUninitializedArray<byte>(full.Length + more);
-        full.CopyTo(_own, 0);
+        _reservedBytes += more;
+        _longFrame = GC.AllocateUninitializedArray<byte>(full.Length + more);
+        full.CopyTo(_longFrame, 0);
         return null;
     }
 
     private void Release()
     {
-        memory?.Release(_taken);
-        _taken = 0;
+        memory?.Release(_reservedBytes);
+        _reservedBytes = 0;
     }
 
-    private string? Cut()
+    /// <returns>An error message, or null.</returns>
+    private string? DeliverCompleteFrames()
     {
         while (_end - _start >= sizeof(int))
         {
@@ -147,10 +155,10 @@ internal sealed class FrameSplitter(
             {
                 if (length > MaxSharedFrameBytes)
                 {
-                    _ownLength = length;
-                    _own = GC.AllocateUninitializedArray<byte>(Math.Min(length, MaxFirstBytes));
-                    bytes.Span.CopyTo(_own);
-                    _ownFilled = bytes.Length;
+                    _longFrameLength = length;
+                    _longFrame = GC.AllocateUninitializedArray<byte>(Math.Min(length, MaxFirstBytes));
+                    bytes.Span.CopyTo(_longFrame);
+                    _longFrameFilled = bytes.Length;
                     _start = _end;
                 }
 

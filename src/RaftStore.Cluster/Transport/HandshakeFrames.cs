@@ -78,9 +78,12 @@ internal static class HandshakeFrames
 
         byte[] message = new byte[length];
         Fill(socket, message, deadlineMs, mayEnd: false);
-        return BinaryPrimitives.ReadUInt32LittleEndian(header.AsSpan(8)) == Crc32C.Compute(message)
-            ? message
-            : throw new HandshakeException("a message's checksum does not match");
+        if (BinaryPrimitives.ReadUInt32LittleEndian(header.AsSpan(8)) != Crc32C.Compute(message))
+        {
+            throw new HandshakeException("a message's checksum does not match");
+        }
+
+        return message;
     }
 
     /// <summary>Reads a handshake request.</summary>
@@ -116,6 +119,8 @@ internal static class HandshakeFrames
         where T : class =>
         ProtobufMessages.TryParse<T>(bytes) ?? throw new HandshakeException("the handshake cannot be read");
 
+    /// <summary>Receives until the target is full.</summary>
+    /// <returns>False if <paramref name="mayEnd"/> is set, and the connection closed before the first byte.</returns>
     private static bool Fill(PeerSocket socket, Span<byte> target, long deadlineMs, bool mayEnd)
     {
         bool isFirst = true;

@@ -16,7 +16,7 @@ internal sealed class MemberCertificateCheck(PeerTransport transport, PeerSocket
     public const int MaxResponseBytes = 4 << 20;
 
     private readonly Lock _asking = new();
-    private volatile Configuration[] _heard = [];
+    private volatile Configuration[] _reportedLists = [];
     private long _nextRoundMs;
 
     /// <summary>
@@ -50,7 +50,7 @@ internal sealed class MemberCertificateCheck(PeerTransport transport, PeerSocket
             }
         }
 
-        Configuration[] lists = _heard;
+        Configuration[] lists = _reportedLists;
         return !lists.Any(list => list.WasRemoved(new NodeId(request.SenderId)))
             && lists.Any(list => Find(request, list) is { } member && socket.IsOf(member.Name, member.PeerAddress));
     }
@@ -65,22 +65,20 @@ internal sealed class MemberCertificateCheck(PeerTransport transport, PeerSocket
             IEnumerable<Member> others = transport.Newest.Members.Where(member =>
                 member.Id != transport.Self.Id && !member.IsReadReplica
             );
-            _heard =
-            [
-                .. others.SelectMany(member =>
-                    transport
-                        .Peers.AddressesOf(member)
-                        .Select(address => Ask(member, address))
-                        .OfType<Configuration>()
-                        .Take(1)
-                ),
-            ];
+            _reportedLists = [.. others.Select(AskAtAnyAddress).OfType<Configuration>()];
 
             // A connecting member's handshake may time out while this node is probing the other members. Cache the
             // probe responses long enough for the member to retry its handshake.
             _nextRoundMs = Environment.TickCount64 + (2 * limits.RedialMaxMs);
         }
     }
+
+    /// <returns>The member's list, from the first address at which it responds; null if there is none.</returns>
+    private Configuration? AskAtAnyAddress(Member member) =>
+        transport
+            .Peers.AddressesOf(member)
+            .Select(address => Ask(member, address))
+            .FirstOrDefault(list => list is not null);
 
     /// <returns>Null if the member does not respond at the address.</returns>
     private Configuration? Ask(Member member, string address) =>

@@ -9,6 +9,8 @@ namespace RaftStore.Cluster.Transport;
 /// </summary>
 internal static class MisdirectedHttpResponder
 {
+    // The lengths of GET and OPTIONS.
+    private const int MinMethodLength = 3;
     private const int MaxMethodLength = 7;
 
     /// <summary>
@@ -23,7 +25,8 @@ internal static class MisdirectedHttpResponder
     public static bool IsRequestStart(ReadOnlySpan<byte> bytes)
     {
         int space = bytes.IndexOf((byte)' ');
-        return space is >= 3 and <= MaxMethodLength && !bytes[..space].ContainsAnyExceptInRange((byte)'A', (byte)'Z');
+        return space is >= MinMethodLength and <= MaxMethodLength
+            && !bytes[..space].ContainsAnyExceptInRange((byte)'A', (byte)'Z');
     }
 
     /// <summary>Tells the client that this is the wrong port.</summary>
@@ -32,8 +35,15 @@ internal static class MisdirectedHttpResponder
     {
         socket.SendAll(Response, (int)Math.Max(1, deadlineMs - Environment.TickCount64));
         Span<byte> rest = stackalloc byte[4 << 10];
-        for (int drained = 0; drained < MaxDrainedBytes && deadlineMs - Environment.TickCount64 is > 0 and var leftMs; )
+        int drained = 0;
+        while (drained < MaxDrainedBytes)
         {
+            long leftMs = deadlineMs - Environment.TickCount64;
+            if (leftMs <= 0)
+            {
+                return;
+            }
+
             int count = socket.Receive(rest, (int)leftMs);
             if (count <= 0)
             {

@@ -32,8 +32,11 @@ internal sealed class OutgoingConnection(
     private readonly Lock _gate = new();
     private readonly AutoResetEvent _wake = new(initialState: false);
     private readonly SendQueue _queue = new(PeerLimits.MaxQueueBytes(channel));
+
+    // The buffers of the next send: one list for direct sends, and one for the channel's thread.
     private readonly List<ArraySegment<byte>> _directPieces = new(PeerSocket.MaxGather);
     private readonly List<ArraySegment<byte>> _pieces = new(PeerSocket.MaxGather);
+
     private readonly PeerDialer _dialer = new(self, peer, channel, statusOf, setting);
     private readonly PeerLimits _limits = setting.Limits;
     private readonly PeerCounterCollector _meter = setting.Sockets.Meter;
@@ -41,10 +44,10 @@ internal sealed class OutgoingConnection(
 
     // Guarded by _gate. The socket is set after the handshake, and cleared when the connection closes.
     private PeerSocket? _socket;
-    private bool _isSending;
+    private bool _isSending; // true while only the channel's thread may send
     private bool _isBroken;
     private bool _isStopped;
-    private bool _mayBeOver;
+    private bool _isProbeRequested;
 
     /// <summary>
     /// The IP address and port at which the peer last accepted this channel; null if it never has. Any thread may read
@@ -90,8 +93,8 @@ internal sealed class OutgoingConnection(
                 return false;
             }
 
-            bool isAlone = _queue.Count == 1 && !_isSending && frame.LengthBytes <= _limits.MaxDirectBytes;
-            if (isAlone)
+            bool sendsDirectly = _queue.Count == 1 && !_isSending && frame.LengthBytes <= _limits.MaxDirectBytes;
+            if (sendsDirectly)
             {
                 _queue.Gather(_directPieces);
                 _queue.Advance(_socket.TrySend(_directPieces, out _isBroken));
@@ -121,7 +124,7 @@ internal sealed class OutgoingConnection(
     {
         lock (_gate)
         {
-            _mayBeOver = true;
+            _isProbeRequested = true;
         }
 
         _wake.Set();
@@ -217,7 +220,7 @@ internal sealed class OutgoingConnection(
             _socket = socket;
             LastAddress = socket.Target!.ToString();
             _isBroken = false;
-            _mayBeOver = false;
+            _isProbeRequested = false;
             _isSending = false;
             return socket;
         }
@@ -261,14 +264,14 @@ internal sealed class OutgoingConnection(
             bool wasWoken = _wake.WaitOne(_limits.KeepAliveMs);
             lock (_gate)
             {
-                bool mustLook = _mayBeOver || !wasWoken;
-                _mayBeOver = false;
+                bool mustCheckSocket = _isProbeRequested || !wasWoken;
+                _isProbeRequested = false;
                 if (_isStopped)
                 {
                     return "this node is stopping";
                 }
 
-                if (_isBroken || (mustLook && socket.IsOverForSender()))
+                if (_isBroken || (mustCheckSocket && socket.IsOverForSender()))
                 {
                     return "the other side closed it";
                 }
@@ -342,6 +345,7 @@ internal sealed class OutgoingConnection(
         }
     }
 
+    /// <summary>Closes the current connection, drops the queued frames, and reports the loss.</summary>
     private void GiveUp(string why)
     {
         PeerSocket? socket;
@@ -383,10 +387,10 @@ internal sealed class OutgoingConnection(
             int waitedMs = (int)(Environment.TickCount64 - startMs);
             lock (_gate)
             {
-                bool mayDial = waitedMs >= delayMs || (_mayBeOver && waitedMs >= _limits.RedialMinMs);
+                bool mayDial = waitedMs >= delayMs || (_isProbeRequested && waitedMs >= _limits.RedialMinMs);
                 if (mayDial || _isStopped)
                 {
-                    _mayBeOver = false;
+                    _isProbeRequested = false;
                     return;
                 }
             }

@@ -176,8 +176,8 @@ internal sealed class PeerAcceptor(
             return WithVersions(response);
         }
 
-        // A discovering node follows up every address that it is told. A cluster that only asks who is here must not
-        // draw it in.
+        // A node in discovery probes every address that it learns. So pass on the sender's address only if the sender
+        // is searching too, not if it already has a cluster.
         bool isSearching = request.ClusterId == ClusterId.None.Value;
         PeerInfo described = describe(request.SenderName, isSearching ? request.PeerAddress : "");
         return WithVersions(ProbeResponse.Create(described, response.Version));
@@ -255,6 +255,7 @@ internal sealed class PeerAcceptor(
         }
     }
 
+    /// <summary>Runs all checks of a handshake request, including those of the sender's certificate.</summary>
     /// <exception cref="HandshakeException">The certificate does not belong to the sender.</exception>
     private HandshakeResponse Respond(
         PeerSocket socket,

@@ -29,15 +29,18 @@ internal readonly record struct PeerAddress(string Host, int Port)
     {
         int port = Port;
         IPAddress[] found = IPAddress.TryParse(Host, out IPAddress? literal) ? [literal] : LookUp(Host);
-        return found.Length == 0
-            ? throw new SocketException((int)SocketError.HostNotFound)
-            :
-            [
-                .. found
-                    .Distinct()
-                    .OrderBy(address => address.AddressFamily != AddressFamily.InterNetwork)
-                    .Select(address => new IPEndPoint(address, port)),
-            ];
+        if (found.Length == 0)
+        {
+            throw new SocketException((int)SocketError.HostNotFound);
+        }
+
+        return
+        [
+            .. found
+                .Distinct()
+                .OrderBy(address => address.AddressFamily != AddressFamily.InterNetwork)
+                .Select(address => new IPEndPoint(address, port)),
+        ];
     }
 
     /// <summary>

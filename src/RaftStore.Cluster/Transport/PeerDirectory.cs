@@ -17,6 +17,8 @@ internal sealed class PeerDirectory(PeerIdentity self, Func<Member, IReadOnlyLis
         NodeId,
         string
     >.Empty.Add(self.Id, self.ClientAddress);
+
+    /// <summary>The peer address that each peer stated in its last handshake request.</summary>
     private ImmutableSortedDictionary<NodeId, string> _heardAddresses = ImmutableSortedDictionary<NodeId, string>.Empty;
 
     /// <summary>The members' client addresses.</summary>
@@ -39,9 +41,11 @@ internal sealed class PeerDirectory(PeerIdentity self, Func<Member, IReadOnlyLis
     /// </summary>
     public IReadOnlyList<string> AddressesOf(Member peer)
     {
-        IReadOnlyList<string> said = addressesOf(peer);
+        IReadOnlyList<string> configured = addressesOf(peer);
         string? heard = Volatile.Read(ref _heardAddresses).GetValueOrDefault(peer.Id);
-        return heard is null || said.Contains(heard, StringComparer.OrdinalIgnoreCase) ? said : [.. said, heard];
+        return heard is null || configured.Contains(heard, StringComparer.OrdinalIgnoreCase)
+            ? configured
+            : [.. configured, heard];
     }
 
     /// <summary>Records the addresses of a peer whose connection this node has accepted.</summary>

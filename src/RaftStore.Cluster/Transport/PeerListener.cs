@@ -84,6 +84,8 @@ internal sealed class PeerListener : IDisposable
         }
     }
 
+    private bool IsStopped => _stopped.WaitOne(0);
+
     private static Socket Bind(string address)
     {
         Socket? socket = null;
@@ -112,19 +114,19 @@ internal sealed class PeerListener : IDisposable
 
     private void Accept()
     {
-        while (!_stopped.WaitOne(0))
+        while (!IsStopped)
         {
             try
             {
-                Take(_socket.Accept());
+                StartServing(_socket.Accept());
             }
-            catch (ObjectDisposedException) when (_stopped.WaitOne(0))
+            catch (ObjectDisposedException) when (IsStopped)
             {
                 return;
             }
             catch (SocketException e)
             {
-                if (_stopped.WaitOne(0))
+                if (IsStopped)
                 {
                     return;
                 }
@@ -135,7 +137,7 @@ internal sealed class PeerListener : IDisposable
         }
     }
 
-    private void Take(Socket accepted)
+    private void StartServing(Socket accepted)
     {
         PeerSocket socket = new(accepted, _sockets.Meter);
         PeerSocket? oldest = null;
@@ -182,7 +184,7 @@ internal sealed class PeerListener : IDisposable
     {
         try
         {
-            if (!_stopped.WaitOne(0))
+            if (!IsStopped)
             {
                 long deadlineMs = Environment.TickCount64 + _limits.AcceptTimeoutMs;
                 _sockets.Encrypt(socket, isServer: true, _limits.AcceptTimeoutMs);

@@ -19,6 +19,8 @@ internal sealed class PeerSocket : IDisposable
     private readonly Socket _socket;
     private readonly PeerCounterCollector _meter;
     private PeerTlsStream? _tls;
+
+    /// <summary>Shuts the connection down when the other side's CA is no longer trusted.</summary>
     private CancellationTokenRegistration _distrusting;
 
     /// <summary>Caches the socket's receive timeout, because reading it from the socket is a system call.</summary>
@@ -140,11 +142,13 @@ internal sealed class PeerSocket : IDisposable
     /// <summary>The unencrypted <see cref="Receive"/>, used by <see cref="PeerTlsStream"/>.</summary>
     internal int ReceivePlain(Span<byte> target, int timeoutMs)
     {
+        // An accepted socket is blocking. One made by Connect is not, so it needs a poll to wait.
         if (_socket.Blocking)
         {
             if (_receiveTimeoutMs != timeoutMs)
             {
-                _socket.ReceiveTimeout = _receiveTimeoutMs = timeoutMs;
+                _receiveTimeoutMs = timeoutMs;
+                _socket.ReceiveTimeout = timeoutMs;
             }
         }
         else if (!_socket.Poll(TimeSpan.FromMilliseconds(timeoutMs), SelectMode.SelectRead))

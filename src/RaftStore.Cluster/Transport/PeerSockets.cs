@@ -11,7 +11,7 @@ namespace RaftStore.Cluster.Transport;
 internal sealed class PeerSockets(PeerCounterCollector meter, TlsFiles? certificates = null)
 {
     /// <summary>
-    /// The connect timeout is divided by the number of the host's IP addresses, or by this number if it is smaller.
+    /// The IP addresses of a host share the connect timeout equally, but it is split into at most this many parts.
     /// </summary>
     private const int MaxShares = 4;
 

@@ -26,10 +26,20 @@ internal sealed class PeerTlsStream : IDisposable
 
     private readonly PeerSocket _socket;
     private readonly SslStream _stream;
+
+    /// <summary>
+    /// Encrypted bytes that wait to be sent. The kernel has accepted the first <see cref="_heldSent"/>.
+    /// </summary>
     private readonly ArrayBufferWriter<byte> _held = new();
+
+    /// <summary>Collects the plaintext of one <see cref="TrySend"/>.</summary>
     private byte[]? _piece;
+
     private int _heldSent;
-    private int _encrypted;
+
+    /// <summary>How many plaintext bytes an incomplete send has encrypted; 0 if no send is incomplete.</summary>
+    private int _pendingPlainBytes;
+
     private int _timeoutMs;
 
     /// <summary>
@@ -138,19 +148,19 @@ internal sealed class PeerTlsStream : IDisposable
     /// </summary>
     public int TrySend(IList<ArraySegment<byte>> pieces, out bool broke)
     {
-        if (_encrypted == 0)
+        if (_pendingPlainBytes == 0)
         {
             _piece ??= new byte[MaxPieceBytes];
             foreach (ArraySegment<byte> piece in pieces)
             {
-                int count = Math.Min(piece.Count, _piece.Length - _encrypted);
-                piece.AsSpan(0, count).CopyTo(_piece.AsSpan(_encrypted));
-                _encrypted += count;
+                int count = Math.Min(piece.Count, _piece.Length - _pendingPlainBytes);
+                piece.AsSpan(0, count).CopyTo(_piece.AsSpan(_pendingPlainBytes));
+                _pendingPlainBytes += count;
             }
 
-            if (!TryEncrypt(_piece.AsSpan(0, _encrypted)))
+            if (!TryEncrypt(_piece.AsSpan(0, _pendingPlainBytes)))
             {
-                _encrypted = 0;
+                _pendingPlainBytes = 0;
                 broke = true;
                 return 0;
             }
@@ -162,8 +172,8 @@ internal sealed class PeerTlsStream : IDisposable
             return 0;
         }
 
-        int sent = _encrypted;
-        _encrypted = 0;
+        int sent = _pendingPlainBytes;
+        _pendingPlainBytes = 0;
         ForgetHeld();
         return sent;
     }
@@ -224,10 +234,18 @@ internal sealed class PeerTlsStream : IDisposable
             // them.
             tls.SendHeld(tls._timeoutMs);
             int? leftMs = (int?)(tls._handshakeEndMs - Environment.TickCount64);
-            return
-                leftMs is not <= 0 && tls._socket.ReceivePlain(buffer, leftMs ?? tls._timeoutMs) is >= 0 and int count
-                ? count
-                : throw new ReadTimeoutException();
+            if (leftMs is <= 0)
+            {
+                throw new ReadTimeoutException();
+            }
+
+            int count = tls._socket.ReceivePlain(buffer, leftMs ?? tls._timeoutMs);
+            if (count < 0)
+            {
+                throw new ReadTimeoutException();
+            }
+
+            return count;
         }
 
         public override void Write(ReadOnlySpan<byte> buffer) => tls._held.Write(buffer);

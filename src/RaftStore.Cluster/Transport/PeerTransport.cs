@@ -38,7 +38,10 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
     private readonly ManualResetEvent _stopped = new(initialState: false);
     private ImmutableSortedDictionary<NodeId, PeerLink> _links = ImmutableSortedDictionary<NodeId, PeerLink>.Empty;
     private volatile Configuration? _newest;
-    private OutgoingConnectionOptions? _setting;
+
+    /// <summary>Null until <see cref="Start"/> is called.</summary>
+    private OutgoingConnectionOptions? _options;
+
     private bool _isStopped;
 
     /// <summary>
@@ -73,7 +76,7 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
         );
         Peers = new PeerDirectory(self, addressesOf);
         TimeSpan lingerCheck = TimeSpan.FromMilliseconds(limits.LingerCheckMs);
-        _lingerTimer = supervisor.StartTimer(Job.PeerCleanup, CloseLeft, lingerCheck, lingerCheck);
+        _lingerTimer = supervisor.StartTimer(Job.PeerCleanup, CloseUnneededLinks, lingerCheck, lingerCheck);
     }
 
     public PeerIdentity Self { get; }
@@ -97,7 +100,7 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
     {
         lock (_gate)
         {
-            _setting = new OutgoingConnectionOptions(_limits, _sockets, events, Admit, LearnFrom, _supervisor, _log);
+            _options = new OutgoingConnectionOptions(_limits, _sockets, events, Admit, LearnFrom, _supervisor, _log);
         }
 
         Follow(configuration);
@@ -108,7 +111,7 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
     {
         lock (_gate)
         {
-            if (_setting is null || _isStopped)
+            if (_options is null || _isStopped)
             {
                 return;
             }
@@ -118,7 +121,7 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
             {
                 if (Self.ConnectsTo(member))
                 {
-                    Reach(member, isNonMember: false);
+                    OpenChannels(member, isNonMember: false);
                 }
             }
 
@@ -189,7 +192,7 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
         bool isNonMember;
         lock (_gate)
         {
-            if (_isStopped || _setting is null)
+            if (_isStopped || _options is null)
             {
                 return true;
             }
@@ -199,9 +202,11 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
                 return false;
             }
 
+            // A member that etcd's API has added has no name in the configuration until it joins. Take it from the
+            // handshake.
             if (_links[from.Id] is { Peer.IsNameless: true } nameless)
             {
-                Reach(nameless.Peer with { Name = from.Name }, nameless.IsNonMember);
+                OpenChannels(nameless.Peer with { Name = from.Name }, nameless.IsNonMember);
             }
 
             // A peer that reconnects has abandoned its previous connection, even if this node has not noticed yet.
@@ -209,7 +214,7 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
             PeerSocket?[] incoming = _links[from.Id].Incoming;
             incoming[(int)channel]?.Dispose();
             incoming[(int)channel] = socket;
-            events = _setting.Events;
+            events = _options.Events;
         }
 
         try
@@ -236,13 +241,13 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
         Peers.NoteCaller(from);
         ProbePeer(from.Id);
         PeerLog.Accepted(_log, from.Name, from.Id, StatusOf(from.Id), channel, socket.Remote);
-        NonMemberThrottle pace = new();
+        NonMemberThrottle throttle = new();
         using FrameSplitter splitter = new(
             Receive,
             PeerLimits.MaxFrameBytes(channel),
             isNonMember ? _nonMemberMemory : null
         );
-        string? error = ReadFrames(socket, splitter, KeepPace, out string why);
+        string? error = ReadFrames(socket, splitter, ThrottleNonMember, out string why);
         if (error is not null)
         {
             _meter.CountFrameRefused();
@@ -255,16 +260,14 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
 
         string? Receive(ReadOnlyMemory<byte> frame)
         {
-            pace.Count();
+            throttle.Count();
             return events.Receive(from.Id, channel, frame);
         }
 
-        void KeepPace()
+        void ThrottleNonMember()
         {
-            if (
-                pace.WaitMs(Environment.TickCount64) is > 0 and int waitMs
-                && Links.GetValueOrDefault(from.Id) is { IsNonMember: true }
-            )
+            int waitMs = throttle.WaitMs(Environment.TickCount64);
+            if (waitMs > 0 && Links.GetValueOrDefault(from.Id) is { IsNonMember: true })
             {
                 _stopped.WaitOne(waitMs);
             }
@@ -369,7 +372,7 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
             : null;
 
     /// <summary>Opens the channels to a node, or opens them again if its name has changed.</summary>
-    private void Reach(Member peer, bool isNonMember)
+    private void OpenChannels(Member peer, bool isNonMember)
     {
         PeerLink? old = _links.GetValueOrDefault(peer.Id);
         if (peer.IsNameless && old is { Peer.IsNameless: false })
@@ -380,7 +383,7 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
 
         if (old is not null && old.Peer.Name == peer.Name)
         {
-            Redescribe(old, peer, isNonMember);
+            UpdateLink(old, peer, isNonMember);
             return;
         }
 
@@ -393,7 +396,7 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
                 (PeerChannel)channel,
                 () => Peers.AddressesOf(Links.GetValueOrDefault(peer.Id)?.Peer ?? peer),
                 StatusOf,
-                _setting!
+                _options!
             );
         }
 
@@ -414,7 +417,7 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
     /// Updates a node's description. An open connection is kept even if the address has changed, so that no frames are
     /// lost. The handshake has already verified the peer. A changed peer address takes effect at the next reconnect.
     /// </summary>
-    private void Redescribe(PeerLink link, Member peer, bool isNonMember)
+    private void UpdateLink(PeerLink link, Member peer, bool isNonMember)
     {
         if (link.Peer.PeerAddress == peer.PeerAddress && link.IsNonMember == isNonMember)
         {
@@ -442,14 +445,14 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
             return false;
         }
 
-        Reach(sender, isNonMember: true);
+        OpenChannels(sender, isNonMember: true);
         return true;
     }
 
     /// <summary>
     /// Closes the channels to members that were removed long ago, and to non-members that have no incoming connection.
     /// </summary>
-    private void CloseLeft()
+    private void CloseUnneededLinks()
     {
         List<PeerLink> closed = [];
         lock (_gate)
@@ -471,8 +474,9 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
         closed.ForEach(link => link.Close());
     }
 
+    /// <param name="why">Why the reading ended, for the log.</param>
     /// <returns>An error message if the bytes are invalid, or null if the connection ended.</returns>
-    private string? ReadFrames(PeerSocket socket, FrameSplitter splitter, Action keepPace, out string why)
+    private string? ReadFrames(PeerSocket socket, FrameSplitter splitter, Action afterRead, out string why)
     {
         try
         {
@@ -492,7 +496,7 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
                     return error;
                 }
 
-                keepPace();
+                afterRead();
             }
         }
         catch (Exception e) when (e is SocketException or ObjectDisposedException)
@@ -508,9 +512,10 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
     {
         lock (_gate)
         {
-            if (Peers.NoteResponse(peer, response))
+            bool hasRestarted = Peers.NoteResponse(peer, response);
+            if (hasRestarted)
             {
-                _setting!.Events.Down(peer);
+                _options!.Events.Down(peer);
             }
         }
     }

@@ -29,6 +29,8 @@ internal static class ProbeClient
         PeerInfo node = ProbeResponse.Parse(
             HandshakeFrames.Ask(socket, HandshakeRules.CreateProbe(asker), timeoutMs, MaxResponseBytes)
         );
+        // The certificate may name only the host that the node advertises. That counts if the host resolves to the
+        // probed address.
         bool needsStatedHost = !socket.IsOf(node.Name, address) && socket.IsOf(node.Name, node.PeerAddress);
         socket.CheckIsOf(node.Name, needsStatedHost && LeadsTo(node.PeerAddress, address) ? node.PeerAddress : address);
         return node;

@@ -79,6 +79,8 @@ internal sealed class SendQueue(int maxBytes)
         return dropped;
     }
 
+    /// <param name="skip">The bytes that were already sent; reduced by those that lie in this memory.</param>
+    /// <returns>False if the list is full.</returns>
     private static bool AddPiece(List<ArraySegment<byte>> pieces, ReadOnlyMemory<byte> memory, ref int skip)
     {
         if (skip >= memory.Length)

@@ -22,19 +22,26 @@ internal readonly record struct ArchivedChange(
 );
 
 /// <summary>
-/// Reads and validates the output of <see cref="ChangeArchiveWriter"/>, with one change in memory at a time. Not
-/// thread-safe.
+/// Reads and validates a list of archived changes (<see cref="ChangeArchiveFormat"/>), with one change in memory at a
+/// time. Not thread-safe.
 /// </summary>
 /// <remarks>
 /// Every member of this class throws <see cref="FormatException"/> if the bytes are not a valid list of changes.
 /// </remarks>
 public sealed class ChangeArchiveReader
 {
+    /// <summary>Revisions stay below this, because many JSON parsers keep only 53 bits of a number.</summary>
+    private const long RevisionLimit = 1L << 53;
+
+    // The kinds of a lease in the file. An ordinary lease has kind 0.
+    private const long SingleKeyKind = 1;
+    private const long SessionKind = 2;
+
     private readonly Func<ReadOnlyMemory<byte>> _readBlock;
-    private ReadOnlyMemory<byte> _block;
-    private byte[] _part = new byte[ChangeArchiveFormat.HeaderBytes];
+    private ReadOnlyMemory<byte> _unread;
+    private byte[] _buffer = new byte[ChangeArchiveFormat.HeaderBytes];
     private long _changesLeft;
-    private long _revision;
+    private long _minNextRevision;
 
     /// <summary>Reads the header and the tables.</summary>
     /// <param name="readBlock">
@@ -52,15 +59,15 @@ public sealed class ChangeArchiveReader
 
         RulesVersionTable.CheckFormat(format, RulesVersion.OldestRestorable);
         Header = new ChangeArchiveHeader(
-            head.FieldAt(2),
-            head.FieldAt(3),
-            head.FieldAt(4),
-            head.FieldAt(5),
-            head.FieldAt(6),
-            head.FieldAt(7)
+            AfterRevision: head.FieldAt(2),
+            Revision: head.FieldAt(3),
+            AppliedIndex: head.FieldAt(4),
+            TimeMs: head.FieldAt(5),
+            Keys: head.FieldAt(6),
+            Changes: head.FieldAt(7)
         );
         if (
-            Header is not { AfterRevision: > 0, Revision: < 1L << 53, Changes: >= 0 }
+            Header is not { AfterRevision: > 0, Revision: < RevisionLimit, Changes: >= 0 }
             || Header.Revision < Header.AfterRevision
         )
         {
@@ -68,7 +75,7 @@ public sealed class ChangeArchiveReader
         }
 
         _changesLeft = Header.Changes;
-        _revision = Header.AfterRevision + 1;
+        _minNextRevision = Header.AfterRevision + 1;
         for (; records > 0; records--)
         {
             (uint id, uint recordBytes) = ChangeArchiveFormat.Unpack(
@@ -117,7 +124,7 @@ public sealed class ChangeArchiveReader
         change = default;
         if (_changesLeft == 0)
         {
-            if (!_block.IsEmpty || !_readBlock().IsEmpty)
+            if (!_unread.IsEmpty || !_readBlock().IsEmpty)
             {
                 throw Invalid($"There is data after the last change.");
             }
@@ -134,7 +141,7 @@ public sealed class ChangeArchiveReader
         bool isAttributed = keyBytes >= ChangeArchiveFormat.AttributedFlag;
         keyBytes &= ~ChangeArchiveFormat.AttributedFlag;
         if (
-            revision < _revision
+            revision < _minNextRevision
             || revision > Header.Revision
             || version < 0
             || keyBytes is 0 or > HardLimits.MaxKeyBytes
@@ -158,7 +165,7 @@ public sealed class ChangeArchiveReader
             keyAndValue[(int)keyBytes..],
             attribution
         );
-        _revision = revision;
+        _minNextRevision = revision;
         _changesLeft--;
         return true;
     }
@@ -174,7 +181,12 @@ public sealed class ChangeArchiveReader
                 return true;
             case ChangeArchiveFormat.TableChangeId when record.Length == ChangeArchiveFormat.TableChangeBytes:
                 TableChanges.Add(
-                    new TableChange(record.FieldAt(0), record.FieldAt(1), record.FieldAt(2), record.FieldAt(3))
+                    new TableChange(
+                        Index: record.FieldAt(0),
+                        Revision: record.FieldAt(1),
+                        TimeMs: record.FieldAt(2),
+                        ClusterTimeMs: record.FieldAt(3)
+                    )
                 );
                 return TableChanges[^1].TimeMs is >= 0 and <= Attribution.MaxTimeMs;
             default:
@@ -188,40 +200,46 @@ public sealed class ChangeArchiveReader
         long ttlMs = bytes.FieldAt(0);
         long kind = bytes.FieldAt(1);
         long owner = bytes.FieldAt(2);
-        bool isValid = (ttlMs == 0 || KvLease.IsTtl(ttlMs)) && kind is >= 0 and <= 2 && owner >= 0;
+        bool isValid = (ttlMs == 0 || KvLease.IsTtl(ttlMs)) && kind is >= 0 and <= SessionKind && owner >= 0;
         if (!isValid)
         {
             throw Invalid($"Lease {id} is impossible: a time to live of {ttlMs} ms, kind {kind}, owner {owner}.");
         }
 
-        return new KvLease(id, ttlMs, RenewedMs: 0, IsSingleKey: kind == 1) { IsSession = kind == 2, Owner = owner };
+        return new KvLease(id, ttlMs, RenewedMs: 0, IsSingleKey: kind == SingleKeyKind)
+        {
+            IsSession = kind == SessionKind,
+            Owner = owner,
+        };
     }
 
+    /// <summary>Reads exactly this many bytes. They are valid until the next call.</summary>
     private ReadOnlyMemory<byte> Read(int count)
     {
-        if (count > _part.Length)
+        if (count > _buffer.Length)
         {
-            _part = new byte[Math.Max(count, _part.Length / 4 * 5)];
+            int aQuarterLonger = _buffer.Length / 4 * 5;
+            _buffer = new byte[Math.Max(count, aQuarterLonger)];
         }
 
         for (int filled = 0; filled < count; )
         {
-            if (_block.IsEmpty)
+            if (_unread.IsEmpty)
             {
-                _block = _readBlock();
+                _unread = _readBlock();
             }
 
-            if (_block.IsEmpty)
+            if (_unread.IsEmpty)
             {
                 throw Invalid($"The list ends before its last change.");
             }
 
-            int taken = Math.Min(_block.Length, count - filled);
-            _block[..taken].CopyTo(_part.AsMemory(filled));
-            _block = _block[taken..];
+            int taken = Math.Min(_unread.Length, count - filled);
+            _unread[..taken].CopyTo(_buffer.AsMemory(filled));
+            _unread = _unread[taken..];
             filled += taken;
         }
 
-        return _part.AsMemory(0, count);
+        return _buffer.AsMemory(0, count);
     }
 }

@@ -10,11 +10,12 @@ namespace RaftStore.Kv.Archive;
 /// Rolls a store from a backup forward, by applying archived changes up to a revision or a time. Not thread-safe.
 /// </summary>
 /// <remarks>
-/// Keys keep their original revisions, versions and leases. Each revision is applied completely or not at all. Each
-/// list also holds a copy of the users and settings, and says when they changed. The replay takes the copy that was in
-/// force at the target. Lease renewals, locks and logins are not archived, so their state at the target is unknown. The
-/// replay therefore removes all locks and logins. Leases that have keys are renewed, and all other leases are removed.
-/// The replay compacts history as it goes, so it needs no more memory than a node.
+/// The archive is a series of lists of changes (<see cref="ChangeArchiveFormat"/>). "Tables" here means the users,
+/// settings and quotas. Keys keep their original revisions, versions and leases. Each revision is applied completely or
+/// not at all. Each list also holds a copy of the users and settings, and says when they changed. The replay takes the
+/// copy that was in force at the target. Lease renewals, locks and logins are not archived, so their state at the
+/// target is unknown. The replay therefore removes all locks and logins. Leases that have keys are renewed, and all
+/// other leases are removed. The replay compacts history as it goes, so it needs no more memory than a node.
 /// </remarks>
 public sealed class ChangeArchiveReplayer
 {
@@ -41,10 +42,10 @@ public sealed class ChangeArchiveReplayer
     // All changes up to this revision have been applied. The store's revision can be lower than this field if a change
     // list ends with revisions that changed no key. The replay skips those trailing revisions if they might be later
     // than the target time.
-    private long _covered;
+    private long _coveredRevision;
 
     // The last revision that is known to lie before the target.
-    private long _applied;
+    private long _appliedRevision;
 
     /// <summary>Prepares a store for the replay. The replayer needs exclusive access to the store.</summary>
     /// <param name="target">Where to stop; at or after the store's state.</param>
@@ -54,8 +55,8 @@ public sealed class ChangeArchiveReplayer
         _state = store.State;
         _target = target;
         _tablesIndex = _state.AppliedIndex;
-        _covered = _state.Revision;
-        _applied = _state.Revision;
+        _coveredRevision = _state.Revision;
+        _appliedRevision = _state.Revision;
         _state.Tables.Get<LoginTable>().Clear();
 
         // The replay does not advance cluster time, so the backup's clocks would misplace the replayed revisions.
@@ -86,7 +87,7 @@ public sealed class ChangeArchiveReplayer
         {
             foreach (ChangeArchiveReader list in _laterTables)
             {
-                TableChange[] changes = [.. Unused(list)];
+                TableChange[] changes = [.. UnappliedTableChanges(list)];
                 bool hasUnknownChanges = list == _laterTables[0] && list.TableChanges[0].Index > _tablesIndex;
                 if (hasUnknownChanges || Array.Exists(changes, change => OrderOf(change, list) != ReplayOrder.After))
                 {
@@ -119,10 +120,10 @@ public sealed class ChangeArchiveReplayer
             return SkipChangesInDoubt(changes, first: null);
         }
 
-        if (header.AfterRevision > _covered)
+        if (header.AfterRevision > _coveredRevision)
         {
             throw ChangeArchiveReader.Invalid(
-                $"The changes of revisions {_covered + 1} to {header.AfterRevision} are missing."
+                $"The changes of revisions {_coveredRevision + 1} to {header.AfterRevision} are missing."
             );
         }
 
@@ -130,8 +131,10 @@ public sealed class ChangeArchiveReplayer
         ArchivedChange? next = ApplyUpToTarget(changes);
 
         // Some revisions change no key, such as those that a revision bump skips.
-        long end = Math.Min(next?.Revision - 1 ?? header.Revision, _target.Revision);
-        _covered = Math.Max(_covered, end);
+        long lastReached = next is { } unapplied ? unapplied.Revision - 1 : header.Revision;
+        long end = Math.Min(lastReached, _target.Revision);
+        _coveredRevision = Math.Max(_coveredRevision, end);
+        // A bump to 0 keeps the store's revision, and only compacts history.
         _state.BumpRevision(header.TimeMs <= _target.TimeMs ? end : 0);
         UseTablesUpToTarget(changes);
         RulesVersionTable.RequireRules(_state.Tables, hasKeys: _state.Totals.Versions > 0);
@@ -202,7 +205,8 @@ public sealed class ChangeArchiveReplayer
                     UseTables(changes);
                 }
 
-                BeginRevision(_applied = change.Revision);
+                _appliedRevision = change.Revision;
+                BeginRevision(change.Revision);
             }
 
             if (change.Revision > known)
@@ -214,8 +218,12 @@ public sealed class ChangeArchiveReplayer
         return null;
     }
 
-    /// <summary>Reads the rest of a list, and finds out how far the doubt about the target time reaches.</summary>
-    /// <returns>True if it may reach into the next list.</returns>
+    /// <summary>
+    /// Reads the rest of a list without applying it. Extends <see cref="KeysInDoubt"/> over the changes that are not
+    /// known to lie after the target time.
+    /// </summary>
+    /// <param name="first">A change that was already read, but not applied; null for none.</param>
+    /// <returns>True if the next list may hold more such changes.</returns>
     private bool SkipChangesInDoubt(ChangeArchiveReader changes, ArchivedChange? first)
     {
         ArchivedChange change = first.GetValueOrDefault();
@@ -234,7 +242,7 @@ public sealed class ChangeArchiveReplayer
                     return false;
                 }
 
-                KeysInDoubt = (_covered, change.Revision);
+                KeysInDoubt = (_coveredRevision, change.Revision);
                 isDated = change.Attribution.IsKnown;
             }
         }
@@ -245,20 +253,21 @@ public sealed class ChangeArchiveReplayer
     }
 
     /// <summary>The list's changes of tables that the store does not have.</summary>
-    private IEnumerable<TableChange> Unused(ChangeArchiveReader list) =>
+    private IEnumerable<TableChange> UnappliedTableChanges(ChangeArchiveReader list) =>
         list.TableChanges.Where(change => change.Index > _tablesIndex);
 
     /// <summary>
-    /// The revisions around a change of tables tell its order. Only a change at the restored revision needs its time.
+    /// Whether a change of tables lies before or after the target. Its revision usually decides. Only a change at the
+    /// restored revision needs its time.
     /// </summary>
     private ReplayOrder OrderOf(TableChange change, ChangeArchiveReader list)
     {
-        if (change.Revision < _applied)
+        if (change.Revision < _appliedRevision)
         {
             return ReplayOrder.Before;
         }
 
-        if (change.Revision > _covered)
+        if (change.Revision > _coveredRevision)
         {
             return ReplayOrder.After;
         }
@@ -289,7 +298,7 @@ public sealed class ChangeArchiveReplayer
     /// <summary>Whether the list's copy of the tables is known to be no later than the target.</summary>
     private bool HasTablesOfTarget(ChangeArchiveReader list)
     {
-        TableChange[] changes = [.. Unused(list)];
+        TableChange[] changes = [.. UnappliedTableChanges(list)];
         if (changes.Length == 0)
         {
             // A list leaves out the changes from before its first revision, which only the lists before it can place.
@@ -332,6 +341,7 @@ public sealed class ChangeArchiveReplayer
             .Select(quota => new SetQuotaCommand(quota.Prefix, quota.MaxBytes, quota.MaxKeys));
         foreach (SetQuotaCommand command in removals.Concat(updates))
         {
+            // Execute works in lazy steps. Run them all.
             foreach (object? _ in command.Execute(_state)) { }
         }
     }
@@ -340,7 +350,9 @@ public sealed class ChangeArchiveReplayer
     {
         KeyLookupResult was = _state.Versions.Find(change.Key.Span);
         VersionMetadata live = was.Live?.Stamp ?? default;
-        if (change.Version == 0 ? !was.IsLive : change.Version != live.Version + 1)
+        bool isDeletion = change.Version == 0;
+        bool continuesHistory = isDeletion ? was.IsLive : change.Version == live.Version + 1;
+        if (!continuesHistory)
         {
             throw Diverged(
                 $"revision {change.Revision} changes a key from version {live.Version} to version {change.Version}"
@@ -348,7 +360,7 @@ public sealed class ChangeArchiveReplayer
         }
 
         _state.Attribution = change.Attribution;
-        if (change.Version == 0)
+        if (isDeletion)
         {
             _state.Delete(was);
         }

@@ -42,7 +42,14 @@ public static class ChangeArchiveWriter
         ArrayBufferWriter<byte> batch = new(2 * BatchBytes);
         WriteHeader(
             batch,
-            new(after, view.Revision, view.AppliedIndex, nowMs, view.KeyCount, view.ChangeCount - position),
+            new ChangeArchiveHeader(
+                AfterRevision: after,
+                Revision: view.Revision,
+                AppliedIndex: view.AppliedIndex,
+                TimeMs: nowMs,
+                Keys: view.KeyCount,
+                Changes: view.ChangeCount - position
+            ),
             view,
             previous
         );
@@ -79,7 +86,8 @@ public static class ChangeArchiveWriter
     {
         TableView[] tables = [.. ChangeArchiveFormat.TablesOf(view.Summary.Tables), view.Table<ClockView>()];
         TableChange[] tableChanges = TableChangeLog.Since(view.TableChanges, header.AfterRevision);
-        int records = (int)tables.Sum(table => table.Count) + tableChanges.Length + 1;
+        const int LinkRecords = 1;
+        int records = (int)tables.Sum(table => table.Count) + tableChanges.Length + LinkRecords;
         target.Write(ChangeArchiveFormat.Magic);
         target.WriteFields(
             ChangeArchiveFormat.Pack(RulesVersionTable.FormatOf(view.Summary.Tables), records),
@@ -122,7 +130,8 @@ public static class ChangeArchiveWriter
         LeasesView leases
     )
     {
-        long leaseId = change.Version == 0 ? 0 : change.Lease;
+        bool isDeletion = change.Version == 0;
+        long leaseId = isDeletion ? 0 : change.Lease;
         Attribution attribution = change.Stamp.Attribution;
         uint keyBytes = (uint)change.Key.Length | (attribution.IsKnown ? ChangeArchiveFormat.AttributedFlag : 0);
         target.WriteFields(

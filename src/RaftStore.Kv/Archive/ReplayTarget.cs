@@ -15,6 +15,8 @@ internal enum ReplayOrder
 /// <remarks>A time is located by the leaders' clocks, as for a read of the past (ADR 41).</remarks>
 public sealed class ReplayTarget
 {
+    // For a target time: the revisions and cluster times between which it lies, and the cluster times at which the
+    // clock periods just before and after it began (see ClockHistory).
     private readonly ClockBounds _bounds;
     private readonly (long FromMs, long UntilMs) _period;
     private readonly long _firstDatedRevision = long.MaxValue;
@@ -36,8 +38,10 @@ public sealed class ReplayTarget
     /// <summary>After all changes.</summary>
     public static ReplayTarget End { get; } = AtRevision(long.MaxValue);
 
+    /// <summary>The target revision; <see cref="long.MaxValue"/> if the target is a time, or the end.</summary>
     internal long Revision { get; } = long.MaxValue;
 
+    /// <summary>The target time; <see cref="long.MaxValue"/> if the target is not a time.</summary>
     internal long TimeMs { get; } = long.MaxValue;
 
     /// <summary>Just after a revision was written, before any later change of users or settings.</summary>
@@ -77,6 +81,7 @@ public sealed class ReplayTarget
         }
 
         ReplayOrder order = OrderOf(change.Revision, change.TimeMs);
+        // A change that is dated in the future comes from a clock that was ahead, so its time proves nothing.
         return
             order == ReplayOrder.After
             && change.Revision <= _bounds.MaxRevision
@@ -93,6 +98,7 @@ public sealed class ReplayTarget
             return change.Revision < Revision ? ReplayOrder.Before : ReplayOrder.After;
         }
 
+        // The change's own time is unknown, but it was made before it was archived.
         if (change.TimeMs == 0)
         {
             return writtenMs <= TimeMs ? ReplayOrder.Before : ReplayOrder.Unknown;

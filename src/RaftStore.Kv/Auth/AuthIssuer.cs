@@ -1,8 +1,8 @@
 namespace RaftStore.Kv.Auth;
 
 /// <summary>
-/// A platform whose JSON Web Tokens are logins (ADR 56). Its public keys are part of the record, so logins go on while
-/// it is down. An empty text means that a setting is absent.
+/// An identity provider whose JSON Web Tokens the cluster accepts as logins (ADR 56). Its public keys are part of the
+/// record, so logins keep working while it is down. An empty text means that a setting is absent.
 /// </summary>
 /// <param name="Name">Unique among issuers.</param>
 /// <param name="Url">The claim <c>iss</c> of its tokens; unique among issuers.</param>

@@ -8,8 +8,8 @@ using RaftStore.Kv.Tables;
 namespace RaftStore.Kv.Commands;
 
 /// <summary>
-/// Puts the caller's key into the queue of a lock; see <see cref="LockClaim"/>. If the caller is in the queue already,
-/// it keeps its place, and its key is written only if the value changes.
+/// Puts the caller's key, its claim, into the queue of a lock; see <see cref="LockClaim"/>. If the caller is in the
+/// queue already, it keeps its place, and its key is written only if the value changes.
 /// </summary>
 /// <param name="Name">The lock's name.</param>
 /// <param name="Owner">
@@ -79,9 +79,9 @@ public readonly record struct AcquireLockCommand(byte[] Name, string Owner, long
     public static bool IsHolder(in KvResult result) => result.Version > 0;
 
     /// <summary>
-    /// Tells the requests apart that share a claim: 0 for the one that created it, and otherwise the request's log
-    /// index, which its result carries as the version of an extra part. That part's revision is the one at which the
-    /// request found the claim.
+    /// Identifies a request among several that share one claim. Returns 0 for the request that created the claim, and
+    /// the log index for any later request. A later request's result has one extra part: its version is that index, and
+    /// its revision is the one at which the request found the claim.
     /// </summary>
     public static long RequestOf(in KvResult result) => result.Parts.Count == 0 ? 0 : result.Parts[0].Version;
 
@@ -260,6 +260,7 @@ public readonly record struct AcquireLockCommand(byte[] Name, string Owner, long
         }
 
         state.SharedClaims.Set(claim.Stamp.CreateRevision, lease, state.AppliedIndex);
+        // RequestOf reads this part.
         return result with { Parts = [before with { Version = state.AppliedIndex }] };
     }
 }

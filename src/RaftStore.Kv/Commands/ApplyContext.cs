@@ -11,10 +11,15 @@ namespace RaftStore.Kv.Commands;
 /// </summary>
 internal sealed class ApplyContext(KvState state)
 {
-    /// <summary>A longer copy is not reused, so that one large transaction does not hold memory for good.</summary>
+    /// <summary>
+    /// The largest buffer that <see cref="Keep"/> reuses, so that one large transaction does not hold memory for good.
+    /// </summary>
     private const int MaxReusedBytes = 64 << 10;
 
+    /// <summary>The deferred work, the innermost on top; see <see cref="ContinueWith"/>.</summary>
     private readonly Stack<IEnumerator> _rest = new();
+
+    /// <summary>The buffer that <see cref="Keep"/> reuses.</summary>
     private byte[] _kept = [];
 
     /// <summary>The replicated state. Commands change the state only through this property.</summary>
@@ -83,7 +88,7 @@ internal sealed class ApplyContext(KvState state)
     /// the value when a condition fails.
     /// </param>
     internal KvResult Unchanged(KvStatus status, KeyVersion? held = null) =>
-        new(status, state.Revision, 0, 0, held?.AsSpan().WithoutValue().ToItem());
+        new(status, state.Revision, Version: 0, Deleted: 0, Previous: held?.AsSpan().WithoutValue().ToItem());
 
     /// <summary>Builds the result of a command that is refused because of who holds a lock.</summary>
     /// <param name="holder">
@@ -173,7 +178,8 @@ internal sealed class ApplyContext(KvState state)
             maxVersions--;
             if (!rest.MoveNext())
             {
-                KvInvariant.Check(_rest.Pop() == rest, "a command ended with work left to do");
+                IEnumerator innermost = _rest.Pop();
+                KvInvariant.Check(innermost == rest, "a command ended with work left to do");
             }
         }
 

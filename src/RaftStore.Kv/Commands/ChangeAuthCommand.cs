@@ -118,6 +118,8 @@ internal readonly record struct ChangeAuthCommand(
             entry.State.Tables.Get<LoginTable>().Clear();
         }
 
+        // Apply the change, and then record each account that it has removed, or replaced with a new one of the same
+        // name.
         AuthView before = entry.State.Auth.Current;
         entry.State.Auth.Change(IsEnabled, Puts, Removals);
         foreach (AuthRecordId id in Removals.Concat(Puts.Select(record => record.Id)))

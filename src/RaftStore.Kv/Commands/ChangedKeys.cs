@@ -8,6 +8,9 @@ namespace RaftStore.Kv.Commands;
 /// </summary>
 internal sealed class ChangedKeys(int expectedPuts)
 {
+    /// <summary>How much of a key an error message quotes.</summary>
+    private const int MaxQuotedBytes = 100;
+
     private readonly List<(ReadOnlyMemory<byte> Key, TransactionBranchNode Branch)> _puts = new(expectedPuts);
     private readonly List<(KvRange Range, TransactionBranchNode Branch)> _deletes = [];
 
@@ -20,7 +23,7 @@ internal sealed class ChangedKeys(int expectedPuts)
         ChangedKeys keys = new(plan.Success.Length + plan.Failure.Length);
         keys.Add(plan, parent: null);
         return keys.FindConflict() is { } key
-            ? $"a transaction changes the key '{Encoding.UTF8.GetString(key.Span[..Math.Min(key.Length, 100)])}' twice"
+            ? $"a transaction changes the key '{Encoding.UTF8.GetString(key.Span[..Math.Min(key.Length, MaxQuotedBytes)])}' twice"
             : null;
     }
 
@@ -58,6 +61,7 @@ internal sealed class ChangedKeys(int expectedPuts)
             }
             else if (CommandLayout.TryRead(command.Span, out PutCommand put))
             {
+                // A put ends with its key and its value. Slice the key out, because a span cannot be stored.
                 _puts.Add((command[^(put.Key.Length + put.Value.Length)..^put.Value.Length], branch));
             }
             else if (CommandLayout.TryRead(command.Span, out DeleteCommand delete))
@@ -97,11 +101,9 @@ internal sealed class ChangedKeys(int expectedPuts)
 
         foreach ((KvRange range, TransactionBranchNode branch) in _deletes)
         {
-            for (
-                int i = ~puts.BinarySearch(new RangeStartComparable(range));
-                i < puts.Length && range.Contains(puts[i].Key.Span);
-                i++
-            )
+            // The search never finds a match, so it returns the complement of the insertion point.
+            int first = ~puts.BinarySearch(new RangeStartComparable(range));
+            for (int i = first; i < puts.Length && range.Contains(puts[i].Key.Span); i++)
             {
                 if (!branch.Excludes(puts[i].Branch))
                 {

@@ -72,6 +72,7 @@ public readonly record struct CheckpointLeasesCommand(IReadOnlyList<(long Id, lo
         return entry.Unchanged(KvStatus.Done);
     }
 
+    /// <summary>The number of leases. The header is as long as one number, and each lease takes two.</summary>
     private static int CountOf(ReadOnlySpan<byte> bytes) => ((bytes.Length / sizeof(long)) - 1) / 2;
 
     /// <inheritdoc/>

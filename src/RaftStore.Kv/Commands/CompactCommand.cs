@@ -39,7 +39,7 @@ public readonly record struct CompactCommand(long Revision) : ICommand<CompactCo
     public static string? Read(ReadOnlySpan<byte> bytes, out CompactCommand command)
     {
         command = default;
-        if (CommandLayout.ReadKeyed(bytes, 1) is not [])
+        if (CommandLayout.ReadKeyed(bytes, count: 1) is not [])
         {
             return $"a compaction of {bytes.Length} bytes, flags {bytes[2]} and condition {bytes[3]} is not known to this version";
         }
@@ -59,6 +59,7 @@ public readonly record struct CompactCommand(long Revision) : ICommand<CompactCo
             return entry.Unchanged(KvStatus.FutureRevision);
         }
 
+        // A compaction at revision 0 drops nothing, but succeeds only once.
         if (
             Revision == 0
             && state.CompactedRevision == 0

@@ -99,9 +99,11 @@ public readonly ref struct DeleteCommand : ICommand<DeleteCommand>, IKvCommand
     /// <inheritdoc/>
     public static bool MayBeExpensive(ReadOnlySpan<byte> bytes) => (bytes[2] & CommandLayout.WantsPreviousFlag) != 0;
 
-    bool ICommand<DeleteCommand>.IsAllowed(AccountPermissions permissions, KvState? state) =>
-        permissions.MayWrite(Key)
-        && (!(WantsPrevious || Condition.Kind != KvConditionKind.None) || permissions.MayRead(Key));
+    bool ICommand<DeleteCommand>.IsAllowed(AccountPermissions permissions, KvState? state)
+    {
+        bool reveals = WantsPrevious || Condition.Kind != KvConditionKind.None;
+        return permissions.MayWrite(Key) && (!reveals || permissions.MayRead(Key));
+    }
 
     KvResult ICommand<DeleteCommand>.Apply(ApplyContext entry)
     {
@@ -117,6 +119,12 @@ public readonly ref struct DeleteCommand : ICommand<DeleteCommand>, IKvCommand
         }
 
         entry.State.Delete(was);
-        return new KvResult(KvStatus.Done, entry.State.Revision, 0, 1, WantsPrevious ? was.Newest?.ToItem() : null);
+        return new KvResult(
+            KvStatus.Done,
+            entry.State.Revision,
+            Version: 0,
+            Deleted: 1,
+            WantsPrevious ? was.Newest?.ToItem() : null
+        );
     }
 }

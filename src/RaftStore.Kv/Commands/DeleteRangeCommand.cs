@@ -115,6 +115,8 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
         KvState state = entry.State;
         KvRange range = Range;
         long count = state.Versions.CountLive(range);
+
+        // A transaction has already paid for its range deletes.
         if (!entry.HasCheckedQuota)
         {
             entry.Meter.Charge(count);
@@ -130,6 +132,7 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
             return entry.Unchanged(KvStatus.Done);
         }
 
+        // Begin the revision now, so that the result has it although the keys are deleted later.
         state.BeginRevision();
         KvResult result = WantsPrevious ? entry.Read(new RangeQuery(range)) : entry.Unchanged(KvStatus.Done);
         entry.ContinueWith(Delete(state, range, count));

@@ -56,15 +56,15 @@ public readonly record struct ExpireLeasesCommand(
     public static string? Read(ReadOnlySpan<byte> bytes, out ExpireLeasesCommand command)
     {
         command = default;
-        if (CommandLayout.CheckNumbers(bytes, 3) is { } error)
+        if (CommandLayout.CheckNumbers(bytes, count: 3) is { } error)
         {
             return error;
         }
 
         command = new ExpireLeasesCommand(
-            CommandLayout.NumberAt(bytes, 0),
-            CommandLayout.NumberAt(bytes, 1),
-            CommandLayout.NumberAt(bytes, 2)
+            Term: CommandLayout.NumberAt(bytes, 0),
+            Work: CommandLayout.NumberAt(bytes, 1),
+            CutoffMs: CommandLayout.NumberAt(bytes, 2)
         );
         return command is { Term: > 0, Work: >= 1 and <= MaxWork, CutoffMs: >= 0 }
             ? null

@@ -43,14 +43,14 @@ public readonly record struct GrantLeaseCommand(long Id, long TtlMs, bool IsSess
     public static string? Read(ReadOnlySpan<byte> bytes, out GrantLeaseCommand command)
     {
         command = default;
-        if (CommandLayout.CheckNumbers(bytes, 2, SessionFlag) is { } error)
+        if (CommandLayout.CheckNumbers(bytes, count: 2, SessionFlag) is { } error)
         {
             return error;
         }
 
         command = new GrantLeaseCommand(
-            CommandLayout.NumberAt(bytes, 0),
-            CommandLayout.NumberAt(bytes, 1),
+            Id: CommandLayout.NumberAt(bytes, 0),
+            TtlMs: CommandLayout.NumberAt(bytes, 1),
             bytes[2] == SessionFlag
         );
         return KvLease.IsTtl(command.TtlMs) ? null : $"a lease cannot have a time to live of {command.TtlMs} ms";

@@ -7,7 +7,8 @@ namespace RaftStore.Kv.Commands;
 
 /// <summary>
 /// A client's command with a header that holds its credential, its idempotency key and its fence. Each of the three is
-/// optional. The credential and its permissions are checked when the entry is applied.
+/// optional. A fence names a lock and a fencing token: the command runs only while that token holds the lock. The
+/// credential and its permissions are checked when the entry is applied.
 /// </summary>
 /// <remarks>
 /// <code>
@@ -131,7 +132,8 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
     }
 
     /// <remarks>
-    /// When the entry is applied, these are not yet the account's permissions, so <c>Apply</c> checks those itself.
+    /// A state is passed only when the entry is applied. The caller is not known until <c>Apply</c> has read the
+    /// credential, so <c>Apply</c> checks the permissions itself.
     /// </remarks>
     bool ICommand<GuardedCommand>.IsAllowed(AccountPermissions permissions, KvState? state) =>
         state is not null || IsAllowed(permissions);
@@ -155,6 +157,7 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
             return ApplyFenced(entry, Guard, Inner);
         }
 
+        // A lambda cannot capture the members of a ref struct.
         WriteGuard guard = Guard;
         byte[] inner = Inner.ToArray();
         return Idempotency.ApplyOnce(entry, Guard.OnceKey, Guard.Acknowledged, Hash128.Of(Request), () =>
@@ -195,6 +198,8 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
     private static bool TryRead(ReadOnlySpan<byte> bytes, out GuardedCommand command)
     {
         command = default;
+
+        // After the kind and the format: at least one flag, all of them known, and no condition.
         if (bytes is not [_, _, > 0 and <= (CredentialFlag | OnceFlag | FenceFlag | JwtFlag), 0, ..])
         {
             return false;
@@ -252,7 +257,11 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
             return false;
         }
 
-        credential = new Credential(rest.FieldAt(0), rest.FieldAt(1), rest.FieldAt(2));
+        credential = new Credential(
+            Account: rest.FieldAt(0),
+            SecretRevision: rest.FieldAt(1),
+            ExpiresMs: rest.FieldAt(2)
+        );
         rest = rest[CredentialBytes..];
         return credential is { Account: > 0, SecretRevision: >= Credential.NoSecret, ExpiresMs: >= 0 };
     }

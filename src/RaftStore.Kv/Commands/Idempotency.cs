@@ -10,6 +10,10 @@ namespace RaftStore.Kv.Commands;
 /// the store returns the earlier result and executes nothing. A client can therefore safely retry a write whose outcome
 /// is unknown.
 /// </summary>
+/// <remarks>
+/// A key may belong to a <i>session</i>: a lease under which the client numbers its writes (<see cref="SessionKey"/>).
+/// A late retry in a session is refused even after its result has been discarded.
+/// </remarks>
 public static class Idempotency
 {
     /// <summary>The maximum length of an idempotency key.</summary>
@@ -31,7 +35,11 @@ public static class Idempotency
 
     /// <summary>True if a command may carry this key and this acknowledged sequence number.</summary>
     internal static bool IsValid(string key, long acknowledged) =>
-        IsKey(key) && (acknowledged == 0 || (acknowledged > 0 && acknowledged < SessionKey.Parse(key)?.Sequence));
+        IsKey(key)
+        && (
+            acknowledged == 0
+            || (acknowledged > 0 && SessionKey.Parse(key) is { } ofSession && acknowledged < ofSession.Sequence)
+        );
 
     /// <summary>
     /// Returns the remembered result of a key, or else executes the command and remembers its result.
@@ -61,7 +69,7 @@ public static class Idempotency
         IdempotencyRecord? found = state.Results.Find(key, forgottenMs);
         bool isOpen =
             SessionKey.Parse(onceKey) is not { } ofSession
-            || IsOpen(state, entry.Permissions, key.Account, ofSession, acknowledged);
+            || TryRenewSession(state, entry.Permissions, key.Account, ofSession, acknowledged);
         if (found is { } known)
         {
             return known.Digest == digest ? known.ToResult() : entry.Unchanged(KvStatus.KeyReused);
@@ -82,10 +90,10 @@ public static class Idempotency
     }
 
     /// <summary>
-    /// Renews the key's session. False if the session has ended, belongs to another account, or may have discarded the
-    /// key's result.
+    /// Renews the key's session, and discards its acknowledged results. False if the session has ended, belongs to
+    /// another account, or may have discarded the key's result.
     /// </summary>
-    private static bool IsOpen(
+    private static bool TryRenewSession(
         KvState state,
         AccountPermissions permissions,
         long account,
@@ -107,6 +115,8 @@ public static class Idempotency
         }
 
         state.Results.Settle(account, session, acknowledged);
+
+        // Look the session up again, because Settle may have replaced it.
         return key.Sequence > state.Leases.Find(key.Session)!.SettledUpTo;
     }
 

@@ -49,7 +49,7 @@ public readonly record struct IncrementCommand(byte[] Key, long Amount, long Ini
     public static string? Read(ReadOnlySpan<byte> bytes, out IncrementCommand command)
     {
         command = default;
-        if (CommandLayout.ReadKeyed(bytes, 2) is not { Length: > 0 } key)
+        if (CommandLayout.ReadKeyed(bytes, count: 2) is not { Length: > 0 } key)
         {
             return "an increment names no valid key";
         }

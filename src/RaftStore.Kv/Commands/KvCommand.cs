@@ -8,6 +8,9 @@ namespace RaftStore.Kv.Commands;
 /// </summary>
 public static class KvCommand
 {
+    private const int MaxDescribedKeys = 3;
+    private const int MaxDescribedKeyBytes = 60;
+
     /// <summary>
     /// True if a key can have this many bytes. The cluster's settings may limit the key length further.
     /// </summary>
@@ -34,6 +37,7 @@ public static class KvCommand
         CommandRegistry.Find(command)!.IsAllowed(command, permissions, state: null);
 
     /// <summary>Reports each key or range that a valid command reads or writes.</summary>
+    /// <remarks>The permission check looks at exactly those keys, so this method observes that check.</remarks>
     public static void VisitKeys(ReadOnlySpan<byte> command, Action<KvRange, KeyAccess> visitor) =>
         IsAllowed(command, AccountPermissions.All.WithObserver(visitor));
 
@@ -58,12 +62,16 @@ public static class KvCommand
         string[] keys = [.. ranges.Select(range => Printable(range.Start.Span)).Distinct()];
         return string.Join(
             ' ',
-            [CommandRegistry.Find(command)!.Name, .. keys.Take(3), .. keys.Length > 3 ? ["..."] : Array.Empty<string>()]
+            [
+                CommandRegistry.Find(command)!.Name,
+                .. keys.Take(MaxDescribedKeys),
+                .. keys.Length > MaxDescribedKeys ? ["..."] : Array.Empty<string>(),
+            ]
         );
 
         static string Printable(ReadOnlySpan<byte> key) =>
             string.Concat(
-                key[..Math.Min(key.Length, 60)]
+                key[..Math.Min(key.Length, MaxDescribedKeyBytes)]
                     .ToArray()
                     .Select(part =>
                         part is > 32 and < 127 and not (byte)'%' ? $"{(char)part}" : $"%{Convert.ToHexString([part])}"

@@ -78,8 +78,8 @@ public readonly record struct KvCompare(
     private const int OperandBytesPerKey = 1 << 10;
 
     /// <summary>
-    /// A key can be deleted only once, but every request can compare it again while all writes wait. So comparisons
-    /// cost most.
+    /// The cost of comparing one key, including the 1 for reading it. A key can be deleted only once, but every request
+    /// can compare it again while all writes wait. So comparisons cost most.
     /// </summary>
     private const int Weight = 10;
 
@@ -135,7 +135,7 @@ public readonly record struct KvCompare(
         long valueBytes = BinaryPrimitives.ReadUInt32LittleEndian(source[12..]);
         long length = HeaderBytes + keyBytes + endBytes + valueBytes;
         bool isRange = source[2] != 0;
-        bool hasEnd = source[2] > RangeFlag;
+        bool hasEnd = (source[2] & HasEndFlag) != 0;
         bool hasValue = source[0] == (byte)KvCompareTarget.Value;
         if (
             length > source.Length
@@ -183,7 +183,8 @@ public readonly record struct KvCompare(
     {
         if (Target == KvCompareTarget.Value)
         {
-            return live.Version > 0 && Holds(live.CompareValueTo(Value.Span));
+            bool exists = live.Version > 0;
+            return exists && Holds(live.CompareValueTo(Value.Span));
         }
 
         long number = Target switch

@@ -38,16 +38,16 @@ public sealed class KvOperations
     internal int EncodedBytes { get; private set; }
 
     /// <summary>Adds a put; its condition must be <see cref="KvCondition.None"/>.</summary>
-    public void Put(PutCommand put) => Change(put);
+    public void Put(PutCommand put) => AddWrite(put);
 
     /// <summary>Adds a delete; its condition must be <see cref="KvCondition.None"/>.</summary>
-    public void Delete(DeleteCommand delete) => Change(delete);
+    public void Delete(DeleteCommand delete) => AddWrite(delete);
 
     /// <summary>Adds a range delete.</summary>
     public void Delete(DeleteRangeCommand delete)
     {
         Ranges++;
-        Change(delete);
+        AddWrite(delete);
     }
 
     /// <summary>Adds a read. To read a single key, use <see cref="KvRange.Only"/>.</summary>
@@ -106,7 +106,7 @@ public sealed class KvOperations
         }
     }
 
-    private void Change<TCommand>(TCommand command)
+    private void AddWrite<TCommand>(TCommand command)
         where TCommand : IKvCommand, allows ref struct
     {
         OnlyReads = false;

@@ -82,10 +82,17 @@ public readonly record struct LeaseBinding
     /// <param name="leases">All leases.</param>
     /// <param name="account">The account that puts the key.</param>
     /// <param name="was">The key's state before the put.</param>
-    internal int More(LeaseTable leases, long account, KeyLookupResult was) =>
-        IsNew && !(leases.Find(was.Live?.Stamp.Lease ?? 0) is { IsSingleKey: true } old && old.Owner == account)
-            ? 1
-            : 0;
+    internal int More(LeaseTable leases, long account, KeyLookupResult was)
+    {
+        if (!IsNew)
+        {
+            return 0;
+        }
+
+        KvLease? old = leases.Find(was.Live?.Stamp.Lease ?? 0);
+        bool replacesOwnLease = old is { IsSingleKey: true } && old.Owner == account;
+        return replacesOwnLease ? 0 : 1;
+    }
 
     /// <summary>
     /// Returns the id of the key's lease after the put, or 0 for none. Creates the lease if the put asks for a new one.

@@ -40,7 +40,7 @@ public readonly record struct LeaveLockCommand(ReadOnlyMemory<byte> Key, long To
     public static string? Read(ReadOnlySpan<byte> bytes, out LeaveLockCommand command)
     {
         command = default;
-        if (CommandLayout.ReadKeyed(bytes, 2) is not { Length: > 0 } key)
+        if (CommandLayout.ReadKeyed(bytes, count: 2) is not { Length: > 0 } key)
         {
             return "a request that leaves a lock names no valid key";
         }

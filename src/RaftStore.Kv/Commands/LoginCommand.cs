@@ -60,22 +60,22 @@ public readonly record struct LoginCommand(LoginSession Login, long NowMs) : ICo
     public static string? Read(ReadOnlySpan<byte> bytes, out LoginCommand command)
     {
         command = default;
-        if (CommandLayout.CheckNumbers(bytes, 6) is { } error)
+        if (CommandLayout.CheckNumbers(bytes, count: 6) is { } error)
         {
             return error;
         }
 
         UInt128 hash = new(
-            unchecked((ulong)CommandLayout.NumberAt(bytes, 1)),
-            unchecked((ulong)CommandLayout.NumberAt(bytes, 0))
+            upper: unchecked((ulong)CommandLayout.NumberAt(bytes, 1)),
+            lower: unchecked((ulong)CommandLayout.NumberAt(bytes, 0))
         );
         LoginSession login = new(
             hash,
-            CommandLayout.NumberAt(bytes, 2),
-            CommandLayout.NumberAt(bytes, 3),
-            CommandLayout.NumberAt(bytes, 4)
+            Account: CommandLayout.NumberAt(bytes, 2),
+            SecretRevision: CommandLayout.NumberAt(bytes, 3),
+            ExpiresMs: CommandLayout.NumberAt(bytes, 4)
         );
-        command = new LoginCommand(login, CommandLayout.NumberAt(bytes, 5));
+        command = new LoginCommand(login, NowMs: CommandLayout.NumberAt(bytes, 5));
         return login.IsValid && command.NowMs >= 0 ? null : "a login has numbers that no login can have";
     }
 
@@ -91,7 +91,8 @@ public readonly record struct LoginCommand(LoginSession Login, long NowMs) : ICo
         KvState state = entry.State;
         LoginTable logins = state.Tables.Get<LoginTable>();
 
-        // A follower that lags may ask to extend a login that the cluster has already refused.
+        // NowMs is 0 for an extension. A follower that lags may ask to extend a login that the cluster has already
+        // refused.
         if (NowMs > 0 || logins.ExpiryOf(Login.Hash) > state.Attribution.TimeMs)
         {
             logins.RemoveExpired(NowMs, MaxRemovals);

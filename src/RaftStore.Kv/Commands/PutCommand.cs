@@ -72,14 +72,14 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
     /// The approximate increase in <see cref="KvState.LiveBytes"/>. A key counts twice if it has a lease, because the
     /// lease stores its own copy of the key.
     /// </summary>
-    internal int GrowthBytes(KeyLookupResult was) =>
-        StoredBytes(was)
-        - (was.Live?.StoredBytes ?? -KvLimits.VersionOverheadBytes)
-        + (
-            Lease.Kind is LeaseBindingKind.New or LeaseBindingKind.Existing && (was.Live?.Stamp.Lease ?? 0) == 0
-                ? Key.Length
-                : 0
-        );
+    internal int GrowthBytes(KeyLookupResult was)
+    {
+        int bytes = StoredBytes(was);
+        bytes += was.Live is { } live ? -live.StoredBytes : KvLimits.VersionOverheadBytes;
+        bool hadLease = (was.Live?.Stamp.Lease ?? 0) != 0;
+        bool getsLease = Lease.Kind is LeaseBindingKind.New or LeaseBindingKind.Existing;
+        return getsLease && !hadLease ? bytes + Key.Length : bytes;
+    }
 
     /// <summary>The combined size of the key and its value after the put.</summary>
     internal int BytesAfter(int bytesBefore) => KeepsValue ? bytesBefore : Key.Length + Value.Length;
@@ -232,7 +232,8 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
             return entry.Unchanged(KvStatus.ConditionFailed, was.Live);
         }
 
-        if (Check(state, was) is var status and not KvStatus.Done)
+        KvStatus status = Check(state, was);
+        if (status != KvStatus.Done)
         {
             return entry.Unchanged(status);
         }
@@ -261,7 +262,7 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
             KvStatus.Done,
             state.Revision,
             version.Version,
-            0,
+            Deleted: 0,
             WantsPrevious ? was.Live?.ToItem() : null
         );
     }

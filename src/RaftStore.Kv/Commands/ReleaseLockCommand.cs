@@ -37,7 +37,7 @@ public readonly record struct ReleaseLockCommand(byte[] Name, long Token) : ICom
     public static string? Read(ReadOnlySpan<byte> bytes, out ReleaseLockCommand command)
     {
         command = default;
-        if (CommandLayout.ReadKeyed(bytes, 1) is not { } name)
+        if (CommandLayout.ReadKeyed(bytes, count: 1) is not { } name)
         {
             return "a release names no valid lock";
         }
@@ -79,6 +79,6 @@ public readonly record struct ReleaseLockCommand(byte[] Name, long Token) : ICom
             entry.ContinueWith(RevokeLeaseCommand.End(entry, state.Leases.Find(holder.Lease)!, hasExpired: false));
         }
 
-        return new KvResult(KvStatus.Done, state.Revision, 0, 0, null);
+        return new KvResult(KvStatus.Done, state.Revision, Version: 0, Deleted: 0, Previous: null);
     }
 }

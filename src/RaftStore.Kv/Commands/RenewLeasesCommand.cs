@@ -33,6 +33,7 @@ public readonly record struct RenewLeasesCommand(long[] Ids) : ICommand<RenewLea
     /// <inheritdoc/>
     public static string? Read(ReadOnlySpan<byte> bytes, out RenewLeasesCommand command)
     {
+        // The header is as long as one id.
         int count = (bytes.Length / sizeof(long)) - 1;
         command = default;
         if (count is < 1 or > MaxCount)
@@ -66,7 +67,7 @@ public readonly record struct RenewLeasesCommand(long[] Ids) : ICommand<RenewLea
 
     private static KvResult Renew(KvState state, long id)
     {
-        KvResult result = new(KvStatus.LeaseNotFound, state.Revision, 0, 0, null);
+        KvResult result = new(KvStatus.LeaseNotFound, state.Revision, Version: 0, Deleted: 0, Previous: null);
         if (state.Leases.Find(id) is not { IsRenewable: true } lease)
         {
             return result;

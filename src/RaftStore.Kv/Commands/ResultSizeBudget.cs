@@ -16,7 +16,7 @@ internal record struct ResultSizeBudget(long Keys, long Bytes)
     /// The default budget. A read that fits the default budget takes under a millisecond, and its response needs little
     /// memory while it waits to be sent.
     /// </summary>
-    internal static readonly ResultSizeBudget Default = new(1000, 64 << 10);
+    internal static readonly ResultSizeBudget Default = new(Keys: 1000, Bytes: 64 << 10);
 
     /// <summary>
     /// Reads a range and charges its cost to the budget. The decision to defer a read depends only on the replicated
@@ -37,7 +37,7 @@ internal record struct ResultSizeBudget(long Keys, long Bytes)
         if (query.Revision != 0 || !TryTake(query.KeysToRead(count), cursor))
         {
             ChangeId then = query.Revision == 0 ? last : ChangeId.EndOf(query.Revision);
-            return new KvResult(KvStatus.Done, revision, 0, 0, null)
+            return new KvResult(KvStatus.Done, revision, Version: 0, Deleted: 0, Previous: null)
             {
                 Deferred = query with { Revision = then.Revision, LastOrdinal = then.Ordinal },
             };
@@ -47,11 +47,14 @@ internal record struct ResultSizeBudget(long Keys, long Bytes)
         cursor.Visit(
             (in KvItemSpan item) =>
             {
-                items.Add(new KvResult(KvStatus.Done, revision, 0, 0, item.ToItem()));
+                items.Add(new KvResult(KvStatus.Done, revision, Version: 0, Deleted: 0, item.ToItem()));
                 return true;
             }
         );
-        return new KvResult(KvStatus.Done, revision, cursor.More ? 1 : 0, count, null) { Parts = items };
+        return new KvResult(KvStatus.Done, revision, Version: cursor.More ? 1 : 0, Deleted: count, Previous: null)
+        {
+            Parts = items,
+        };
     }
 
     private bool TryTake(long keys, RangeCursor cursor)
@@ -62,10 +65,13 @@ internal record struct ResultSizeBudget(long Keys, long Bytes)
         }
 
         Keys -= keys;
-        long bytes =
-            cursor.MeasureSorting() is var sorting && sorting > Bytes
-                ? sorting
-                : Math.Max(sorting, cursor.MeasureResult(Bytes));
+        long sortingBytes = cursor.MeasureSorting();
+        if (sortingBytes > Bytes)
+        {
+            return false;
+        }
+
+        long bytes = Math.Max(sortingBytes, cursor.MeasureResult(Bytes));
         if (bytes > Bytes)
         {
             return false;

@@ -9,6 +9,10 @@ namespace RaftStore.Kv.Commands;
 /// Checks a <see cref="RevertCommand"/> before it changes anything: its condition, and the permissions, limits and
 /// quotas of its effects.
 /// </summary>
+/// <remarks>
+/// For each key, <c>target</c> is its version at the revision to return to, or null if it did not exist then.
+/// <c>current</c> is its newest version, which may be a tombstone.
+/// </remarks>
 internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
 {
     /// <summary>A reverted key is found and compared twice, and then written.</summary>
@@ -121,8 +125,8 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
     }
 
     /// <summary>
-    /// Refuses a revert that would push a revision out of the history, but takes it back only in part. Nobody could
-    /// take back the rest. Call this after the last key. It runs lazily, one step per yield.
+    /// Refuses a revert that undoes only part of a revision and pushes that revision out of the history, because the
+    /// other part could then never be undone. Call this after the last key. It runs lazily, one step per yield.
     /// </summary>
     /// <param name="range">The revert's keys.</param>
     /// <param name="to">The revert's target revision.</param>
@@ -133,7 +137,7 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
             yield break;
         }
 
-        // The last revisions with a key inside the range, and with one outside.
+        // The last revisions with a key inside the range, and with one outside. They start out different.
         long inside = -1;
         long outside = -2;
         int events = 0;
@@ -166,7 +170,7 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
         }
     }
 
-    /// <summary>Call this last.</summary>
+    /// <summary>Checks the totals against the quotas. Call this last.</summary>
     /// <returns>The result if the revert is refused; otherwise null.</returns>
     internal KvResult? Finish()
     {
@@ -194,19 +198,23 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
     }
 
     /// <summary>
-    /// True if a change is that of a key with a lease, which the revert leaves alone both at the preview and now.
-    /// Otherwise a prefix with registrations would never stand still.
+    /// True if the revert skips the key because of a lease, both at revision <paramref name="since"/> (the preview) and
+    /// now. Changes of such keys do not fail the condition. Otherwise a prefix in which services keep registering could
+    /// never be reverted.
     /// </summary>
     private static bool IsAlwaysLeased(VersionStore store, long since, KeyVersion? target, KeyVersion current)
     {
         KeyVersion? previewed = store.Find(current.Key, ChangeId.EndOf(since)) is { IsTombstone: false } live
             ? live
             : null;
-        return (current.IsTombstone ? store[current.DeletedAddress] : current).Stamp.Lease != 0
-            && previewed is not { Stamp.Lease: 0 }
-            && (target is not { Stamp.Lease: 0 } || (previewed is not null && !current.IsTombstone));
+        KeyVersion lastWritten = current.IsTombstone ? store[current.DeletedAddress] : current;
+        bool wasUnleasedAtPreview = previewed is { Stamp.Lease: 0 };
+        bool wasUnleasedAtTarget = target is { Stamp.Lease: 0 };
+        bool existsAtPreviewAndNow = previewed is not null && !current.IsTombstone;
+        return lastWritten.Stamp.Lease != 0 && !wasUnleasedAtPreview && (!wasUnleasedAtTarget || existsAtPreviewAndNow);
     }
 
+    /// <summary>Adds one key's change to the totals. A size of 0 means that the key does not exist.</summary>
     private void Count(ReadOnlySpan<byte> key, int bytesBefore, int bytesAfter)
     {
         QuotaUsageDelta growth = QuotaUsageDelta.Of(bytesBefore, bytesAfter);

@@ -48,6 +48,8 @@ public readonly record struct RevertCommand(
     /// <summary>Copying and hashing this many bytes takes about as long as writing a small version.</summary>
     private const int BytesPerStep = 16 << 10;
 
+    private const int KeysPerStep = RangeScan.KeysPerStep / 4;
+
     /// <inheritdoc/>
     public static byte Kind => 24;
 
@@ -87,7 +89,7 @@ public readonly record struct RevertCommand(
     {
         command = default;
         if (
-            CommandLayout.ReadKeyed(bytes, 3) is not { } prefix
+            CommandLayout.ReadKeyed(bytes, count: 3) is not { } prefix
             || CommandLayout.NumberAt(bytes, 2) is < 0 or > (long)RevertScope.Revision
         )
         {
@@ -96,8 +98,8 @@ public readonly record struct RevertCommand(
 
         command = new RevertCommand(
             prefix,
-            CommandLayout.NumberAt(bytes, 0),
-            CommandLayout.NumberAt(bytes, 1),
+            To: CommandLayout.NumberAt(bytes, 0),
+            UnchangedSince: CommandLayout.NumberAt(bytes, 1),
             (RevertScope)CommandLayout.NumberAt(bytes, 2)
         );
         return command.IsValid ? null : "a revert's prefix is too long, or its revision is out of range";
@@ -114,7 +116,7 @@ public readonly record struct RevertCommand(
             return new DiffScan(store, Range, To, revision);
         }
 
-        // Every change of the revision is compared with the prefix.
+        // Every change of the revision is compared with the prefix, which costs 1, and 1 more for each KiB.
         RevisionScan scan = new(store, Range, UnchangedSince, revision);
         cost = scan.CountChanges() * (1 + (Prefix.Length >> 10));
         return scan;
@@ -149,6 +151,7 @@ public readonly record struct RevertCommand(
         return entry.Result;
     }
 
+    /// <summary>Scans the changed keys twice: first to check the revert, then to write it.</summary>
     private IEnumerator CheckAndExecute(ApplyContext entry)
     {
         KvState state = entry.State;
@@ -158,12 +161,13 @@ public readonly record struct RevertCommand(
         long countedKiB = 0;
         IChangeScan scan = Scan(state.Versions, revision, out long cost);
         bool isAffordable = check.Charge(cost);
-        while (isAffordable && !scan.IsOver && scan.VisitBatch(add, RangeScan.KeysPerStep / 4))
+        while (isAffordable && !scan.IsOver && scan.VisitBatch(add, KeysPerStep))
         {
-            // Old values are compared twice and copied. Their steps make a snapshot due, which the short entry would
-            // not.
+            // Count a step for each KiB of old values, which are compared twice and copied. The entry itself is short,
+            // so only its steps can make a snapshot due.
             long steps = 1 + (check.TargetBytes >> 10) - countedKiB;
-            for (countedKiB = check.TargetBytes >> 10; steps > 0; steps--)
+            countedKiB = check.TargetBytes >> 10;
+            for (; steps > 0; steps--)
             {
                 state.Steps++;
                 yield return null;
@@ -196,13 +200,11 @@ public readonly record struct RevertCommand(
             return true;
         };
 
-        for (
-            scan = Scan(state.Versions, revision, out _);
-            !scan.IsOver && check.Puts + check.Deletes > 0;
-            changes.Clear()
-        )
+        scan = Scan(state.Versions, revision, out _);
+        while (!scan.IsOver && check.Puts + check.Deletes > 0)
         {
-            scan.VisitBatch(collect, RangeScan.KeysPerStep / 4);
+            changes.Clear();
+            scan.VisitBatch(collect, KeysPerStep);
             yield return null;
             foreach ((KeyVersion? target, KeyVersion current) in changes)
             {
@@ -214,7 +216,13 @@ public readonly record struct RevertCommand(
             }
         }
 
-        entry.Result = new KvResult(KvStatus.Done, state.Revision, check.Puts, check.Deletes, null);
+        entry.Result = new KvResult(
+            KvStatus.Done,
+            state.Revision,
+            Version: check.Puts,
+            Deleted: check.Deletes,
+            Previous: null
+        );
     }
 
     private static void Restore(ApplyContext entry, KeyVersion? target, KeyVersion current)

@@ -33,7 +33,7 @@ public readonly record struct RevokeLeaseCommand(long Id) : ICommand<RevokeLease
     public static string? Read(ReadOnlySpan<byte> bytes, out RevokeLeaseCommand command)
     {
         command = default;
-        if (CommandLayout.CheckNumbers(bytes, 1) is { } error)
+        if (CommandLayout.CheckNumbers(bytes, count: 1) is { } error)
         {
             return error;
         }
@@ -54,7 +54,7 @@ public readonly record struct RevokeLeaseCommand(long Id) : ICommand<RevokeLease
         }
 
         entry.ContinueWith(End(entry, lease, hasExpired: false));
-        return new KvResult(KvStatus.Done, state.Revision, 0, lease.KeySet.Count, null);
+        return new KvResult(KvStatus.Done, state.Revision, Version: 0, Deleted: lease.KeySet.Count, Previous: null);
     }
 
     /// <summary>Removes a lease, and deletes its keys in byte order. Yields after each key.</summary>

@@ -39,15 +39,14 @@ public readonly record struct SetClockCommand(long TimeMs, long? IdleMs = null) 
     public static string? Read(ReadOnlySpan<byte> bytes, out SetClockCommand command)
     {
         command = default;
-        if (CommandLayout.CheckNumbers(bytes, 2) is { } error)
+        if (CommandLayout.CheckNumbers(bytes, count: 2) is { } error)
         {
             return error;
         }
 
-        command = new SetClockCommand(
-            CommandLayout.NumberAt(bytes, 1),
-            CommandLayout.NumberAt(bytes, 0) is not -1 and long idleMs ? idleMs : null
-        );
+        long idleMs = CommandLayout.NumberAt(bytes, 0);
+        long timeMs = CommandLayout.NumberAt(bytes, 1);
+        command = new SetClockCommand(timeMs, idleMs == -1 ? null : idleMs);
         return
             command is { IdleMs: null or (>= 0 and <= Attribution.MaxTimeMs), TimeMs: > 0 and <= Attribution.MaxTimeMs }
             ? null

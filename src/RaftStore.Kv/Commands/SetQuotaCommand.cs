@@ -96,7 +96,7 @@ public readonly record struct SetQuotaCommand(
     public static string? Read(ReadOnlySpan<byte> bytes, out SetQuotaCommand command)
     {
         command = default;
-        if (CommandLayout.ReadKeyed(bytes, 2) is not { } prefix)
+        if (CommandLayout.ReadKeyed(bytes, count: 2) is not { } prefix)
         {
             return $"{bytes.Length} bytes with flags {bytes[2]} and condition {bytes[3]} do not set a quota";
         }

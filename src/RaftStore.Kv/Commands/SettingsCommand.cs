@@ -68,8 +68,12 @@ public readonly ref struct SettingsCommand : ICommand<SettingsCommand>, IKvComma
             at += ChangeBytes;
         }
 
-        string? error = Read(command, out _);
-        return error is null ? command : throw new ArgumentException(error, nameof(changes));
+        if (Read(command, out _) is { } error)
+        {
+            throw new ArgumentException(error, nameof(changes));
+        }
+
+        return command;
     }
 
     /// <inheritdoc/>

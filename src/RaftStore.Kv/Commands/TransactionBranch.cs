@@ -83,8 +83,8 @@ internal sealed class TransactionBranch(TransactionPlan plan)
         new(
             FailedCompare < 0 ? KvStatus.Done : KvStatus.ComparisonFailed,
             revision,
-            0,
-            Math.Max(0, FailedCompare),
+            Version: 0,
+            Deleted: Math.Max(0, FailedCompare),
             Seen
         )
         {
@@ -108,7 +108,7 @@ internal sealed class TransactionBranch(TransactionPlan plan)
         StrongBox<long> maxSeenBytes
     )
     {
-        // An empty range counts as a missing key.
+        // An empty range counts as a missing key. If the range has a key, its result replaces this one.
         Compare(index, item: default, maxSeenBytes);
         ItemVisitor check = (in KvItemSpan item) =>
         {
@@ -130,7 +130,8 @@ internal sealed class TransactionBranch(TransactionPlan plan)
     {
         bool holds = plan.Compares[index].Holds(item);
         FailedCompare = holds ? -1 : index;
-        if (!holds && item.Version > 0)
+        bool exists = item.Version > 0;
+        if (!holds && exists)
         {
             SeenBytes = KvResult.ItemBytes + item.Length;
             maxSeenBytes.Value -= SeenBytes;

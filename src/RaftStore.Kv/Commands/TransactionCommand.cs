@@ -11,6 +11,7 @@ namespace RaftStore.Kv.Commands;
 /// </summary>
 internal readonly ref struct TransactionCommand(ReadOnlySpan<byte> encoded) : ICommand<TransactionCommand>
 {
+    /// <summary>How many of the caller's permitted ranges are checked against a lease in one step.</summary>
     private const int RangesPerStep = 16;
 
     private readonly ReadOnlySpan<byte> _encoded = encoded;
@@ -140,11 +141,10 @@ internal readonly ref struct TransactionCommand(ReadOnlySpan<byte> encoded) : IC
     private static IEnumerator CheckAndExecute(TransactionPlan plan, ApplyContext entry)
     {
         KvState state = entry.State;
-        foreach (
-            long lease in entry.Permissions.IsUnrestricted
-                ? []
-                : plan.Leases.Distinct().TakeWhile(_ => !entry.Meter.IsExceeded)
-        )
+        IEnumerable<long> leasesToCheck = entry.Permissions.IsUnrestricted
+            ? []
+            : plan.Leases.Distinct().TakeWhile(_ => !entry.Meter.IsExceeded);
+        foreach (long lease in leasesToCheck)
         {
             if (!state.MayControlLease(lease, entry.Permissions))
             {

@@ -40,7 +40,7 @@ internal sealed class TransactionCost(
     private long _resultBytes;
     private long _putBytes;
     private long _growthBytes;
-    private int _moreLeases;
+    private int _newLeases;
     private int _operations;
     private bool _needsOldVersions;
     private bool _hasRanges;
@@ -123,8 +123,8 @@ internal sealed class TransactionCost(
     private static long BytesOf(KeyVersion? version) => version is { } live ? KvResult.ItemBytes + live.StoredBytes : 0;
 
     /// <summary>
-    /// A change cannot be undone, so a write pays for its reads and deletes first. The index counts their keys without
-    /// visiting them.
+    /// Charges the meter for the branch's range reads and range deletes. A change cannot be undone, so a transaction
+    /// pays before it writes. The index counts their keys without visiting them.
     /// </summary>
     private IEnumerable ChargeRanges(TransactionBranch chosen)
     {
@@ -242,7 +242,7 @@ internal sealed class TransactionCost(
             return KvStatus.QuotaReached;
         }
 
-        if (!state.Leases.Allow(limits, state.Account, _moreLeases))
+        if (!state.Leases.Allow(limits, state.Account, _newLeases))
         {
             return KvStatus.TooManyLeases;
         }
@@ -250,6 +250,9 @@ internal sealed class TransactionCost(
         return _putBytes > PutBytesLimit(limits) ? KvStatus.RangeTooLarge : KvStatus.Done;
     }
 
+    /// <summary>
+    /// Adds a branch's operations to the totals. Returns the first reason to refuse it, or <see cref="KvStatus.Done"/>.
+    /// </summary>
     private KvStatus Add(TransactionBranch branch)
     {
         _resultBytes += branch.SeenBytes;
@@ -261,7 +264,10 @@ internal sealed class TransactionCost(
         for (int i = 0; i < branch.Operations.Length; i++)
         {
             (ReadOnlyMemory<byte> command, TransactionBranch? nested) = branch.Operations[i];
-            _resultBytes += ++_operations > HardLimits.MaxPlainOperations ? KvResult.HeaderBytes : 0;
+
+            // KvResult.MaxBytes has extra room for the headers of the first MaxPlainOperations operations.
+            _operations++;
+            _resultBytes += _operations > HardLimits.MaxPlainOperations ? KvResult.HeaderBytes : 0;
             KvStatus status = nested is not null ? Add(nested) : Add(command.Span, branch.LikelyLeaves?[i]);
             if (status != KvStatus.Done)
             {
@@ -296,7 +302,7 @@ internal sealed class TransactionCost(
         _putBytes += put.StoredBytes(was);
         _growthBytes += put.GrowthBytes(was);
         _resultBytes += put.WantsPrevious ? BytesOf(was.Live) : 0;
-        _moreLeases += put.Lease.More(changed.Leases, changed.Account, was);
+        _newLeases += put.Lease.More(changed.Leases, changed.Account, was);
         return put.Key.Length > limits.MaxKeyBytes || put.Value.Length > limits.MaxValueBytes
             ? KvStatus.TooLarge
             : put.Check(changed, was);

@@ -66,7 +66,13 @@ internal sealed class TransactionQuotaCheck(KvState state, CostMeter cost)
 
             if (!meter.Allows(growth))
             {
-                Refusal = new KvResult(KvStatus.PrefixQuotaReached, state.Revision, 0, 0, null)
+                Refusal = new KvResult(
+                    KvStatus.PrefixQuotaReached,
+                    state.Revision,
+                    Version: 0,
+                    Deleted: 0,
+                    Previous: null
+                )
                 {
                     Quota = state.Quotas.Refuse(meter),
                 };
@@ -116,6 +122,8 @@ internal sealed class TransactionQuotaCheck(KvState state, CostMeter cost)
             {
                 int bytesBefore = state.Versions.Find(put.Key, branch.LikelyLeaves?[i]).Live?.StoredBytes ?? 0;
                 KeySizeChange written = new(PutCommand.KeyOf(command), bytesBefore, put.BytesAfter(bytesBefore));
+
+                // The set compares only keys, so this replaces an earlier put of the same key.
                 _puts.Remove(written);
                 _puts.Add(written);
             }
@@ -130,17 +138,19 @@ internal sealed class TransactionQuotaCheck(KvState state, CostMeter cost)
         }
     }
 
+    /// <summary>Records a delete, and forgets the earlier puts in its range.</summary>
     private void AddDelete(KvRange range)
     {
         _deletes.Add(range);
-        KeySizeChange start = new(range.Start, 0, 0);
-        while (
-            _puts.Count > 0
-            && ByKey.Compare(start, _puts.Max) <= 0
-            && _puts.GetViewBetween(start, _puts.Max).Min is var first
-            && range.Contains(first.Key.Span)
-        )
+        KeySizeChange start = new(range.Start, BytesBefore: 0, BytesAfter: 0);
+        while (_puts.Count > 0 && ByKey.Compare(start, _puts.Max) <= 0)
         {
+            KeySizeChange first = _puts.GetViewBetween(start, _puts.Max).Min;
+            if (!range.Contains(first.Key.Span))
+            {
+                break;
+            }
+
             _puts.Remove(first);
         }
     }

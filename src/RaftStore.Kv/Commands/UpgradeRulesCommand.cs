@@ -30,7 +30,7 @@ public readonly record struct UpgradeRulesCommand(RulesVersion Version) : IComma
     public static string? Read(ReadOnlySpan<byte> bytes, out UpgradeRulesCommand command)
     {
         command = default;
-        if (CommandLayout.CheckNumbers(bytes, 1) is { } error)
+        if (CommandLayout.CheckNumbers(bytes, count: 1) is { } error)
         {
             return error;
         }

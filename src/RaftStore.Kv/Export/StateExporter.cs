@@ -19,6 +19,8 @@ namespace RaftStore.Kv.Export;
 public sealed class StateExporter : IDisposable
 {
     private const int EntryBytes = 16;
+    private const int OrdinalBits = 32;
+    private const int MaxVarintBytes = 10;
 
     /// <summary>Bytes to copy under the read lock at a time.</summary>
     private const int BatchBytes = 64 << 10;
@@ -36,6 +38,7 @@ public sealed class StateExporter : IDisposable
     /// </summary>
     private readonly Queue<(ChangeId Id, long From, long To)> _moves = new();
 
+    // Set by Prepare: the totals of the old versions and tombstones, and the cluster time of the newest change.
     private VersionTotals _history;
     private long _lastChangeMs;
 
@@ -50,7 +53,7 @@ public sealed class StateExporter : IDisposable
     }
 
     /// <summary>The highest mod revision of any key; 0 if there is no key. Valid after <see cref="Prepare"/>.</summary>
-    public long LastModRevision => _count == 0 ? 0 : (long)(Entries[^1] >> (32 + VersionStore.AddressBits));
+    public long LastModRevision => _count == 0 ? 0 : (long)(Entries[^1] >> (OrdinalBits + VersionStore.AddressBits));
 
     /// <summary>For each key: its revision, ordinal and address, packed so that sorting reads no version.</summary>
     private Span<UInt128> Entries => MemoryMarshal.Cast<byte, UInt128>(_entries.Bytes);
@@ -161,8 +164,12 @@ public sealed class StateExporter : IDisposable
     }
 
     private static UInt128 Pack(ChangeId id, long address) =>
-        ((((UInt128)id.Revision << 32) | (uint)id.Ordinal) << VersionStore.AddressBits) | (ulong)address;
+        ((((UInt128)id.Revision << OrdinalBits) | (uint)id.Ordinal) << VersionStore.AddressBits) | (ulong)address;
 
+    /// <summary>
+    /// Writes a key's numbers as zigzag varints of their differences from the previous key's. Returns true, as a
+    /// visitor.
+    /// </summary>
     private static bool WriteStamp(ArrayBufferWriter<byte> target, in VersionMetadata stamp, long[] previous)
     {
         ReadOnlySpan<long> numbers =
@@ -172,7 +179,7 @@ public sealed class StateExporter : IDisposable
             stamp.Attribution.TimeMs,
             stamp.Attribution.Account,
         ];
-        Span<byte> bytes = target.GetSpan(10 * numbers.Length);
+        Span<byte> bytes = target.GetSpan(MaxVarintBytes * numbers.Length);
         int length = 0;
         for (int i = 0; i < numbers.Length; i++)
         {
@@ -207,10 +214,10 @@ public sealed class StateExporter : IDisposable
         {
             KeyVersion change = _store.EventAt(position);
             _lastChangeMs = change.Stamp.ClusterTimeMs;
-            if (
-                (change.IsTombstone ? _store[change.DeletedAddress] : _store.FindReplaced(change.Key, change.Stamp)) is
-                { } replaced
-            )
+            KeyVersion? previous = change.IsTombstone
+                ? _store[change.DeletedAddress]
+                : _store.FindReplaced(change.Key, change.Stamp);
+            if (previous is { } replaced)
             {
                 _history.Add(replaced.AsSpan(), replacedBytes: 0);
             }
@@ -239,9 +246,10 @@ public sealed class StateExporter : IDisposable
         Span<UInt128> entries = Entries;
         for (int work = 0, bytes = 0; done < _count && work < VersionStore.ReadBatch && bytes < BatchBytes; work++)
         {
+            // Apply all moves before reading an address.
             if (_moves.TryDequeue(out (ChangeId Id, long From, long To) move))
             {
-                Follow(entries, Pack(move.Id, move.From), move.To);
+                UpdateAddress(entries, Pack(move.Id, move.From), move.To);
                 continue;
             }
 
@@ -258,7 +266,7 @@ public sealed class StateExporter : IDisposable
     /// Updates the address of a moved version. There is no such entry if the version is history, or was found after its
     /// move.
     /// </summary>
-    private static void Follow(Span<UInt128> entries, UInt128 moved, long address)
+    private static void UpdateAddress(Span<UInt128> entries, UInt128 moved, long address)
     {
         // Keys that were restored from a snapshot of etcd may share an id, and earlier moves leave their addresses
         // unsorted.

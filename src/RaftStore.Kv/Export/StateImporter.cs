@@ -10,7 +10,8 @@ namespace RaftStore.Kv.Export;
 
 /// <summary>
 /// Builds a store without history from keys that keep their revisions and versions. The rest of the state comes from a
-/// <see cref="StateAnnex"/>, or is added piece by piece. Not thread-safe.
+/// <see cref="StateAnnex"/> (the part of an export that only RaftStore reads), or is added piece by piece. Not
+/// thread-safe.
 /// </summary>
 /// <remarks>
 /// Every method throws <see cref="FormatException"/> for input that no store can hold. The importer is useless
@@ -22,9 +23,15 @@ namespace RaftStore.Kv.Export;
 public sealed class StateImporter(bool checksOnly) : IDisposable
 {
     private readonly KvState _state = new(KvLimits.Default);
-    private readonly long[] _stamp = new long[StateAnnex.NumbersPerKey];
+
+    // The annex's numbers for the previous key. The next key's numbers are stored as differences from these.
+    private readonly long[] _numbers = new long[StateAnnex.NumbersPerKey];
+
+    // Reads the annex's next block. _block is the unread rest of the current one.
     private Func<ReadOnlyMemory<byte>>? _annex;
     private ReadOnlyMemory<byte> _block;
+
+    // From the annex: its header (null without an annex), the state hash, and the sum of the hashes of the history.
     private StateSummary? _header;
     private UInt128 _hash;
     private UInt128 _historySum;
@@ -154,14 +161,17 @@ public sealed class StateImporter(bool checksOnly) : IDisposable
         );
         KvItemSpan item = new(keyAndValue, keyBytes, stamp);
         KeyLookupResult was = _state.Versions.Find(item.Key);
-        Require(
-            was.Newest is null
-                && (checksOnly ? lease == 0 || HasLease(lease) : _state.Reindex(item.Key, before: default, stamp)),
-            "a key is repeated, or its lease does not exist"
-        );
+        const string Problem = "a key is repeated, or its lease does not exist";
+        Require(was.Newest is null, Problem);
+
+        // Reindex attaches the key to its lease.
+        bool leaseExists = checksOnly
+            ? lease == 0 || HasLease(lease)
+            : _state.Reindex(item.Key, before: default, stamp);
+        Require(leaseExists, Problem);
         _state.Versions.Append(was, item.Key, checksOnly ? [] : item.Value, stamp, isEvent: false);
         _totals.Add(item, replacedBytes: 0);
-        _totals.Keys = _totals.Keys + 1;
+        _totals.Keys++;
         _lastModRevision = Math.Max(_lastModRevision, modRevision);
     }
 
@@ -251,6 +261,7 @@ public sealed class StateImporter(bool checksOnly) : IDisposable
         _state.Auth.Change(Auth.IsEnabled, [record], []);
     }
 
+    /// <summary>Adds the next key's ordinal, times and author from the annex, if there is one.</summary>
     private VersionMetadata WithAnnex(VersionMetadata stamp)
     {
         if (_header is null)
@@ -258,24 +269,30 @@ public sealed class StateImporter(bool checksOnly) : IDisposable
             return stamp;
         }
 
-        for (int i = 0; i < _stamp.Length; i++)
+        for (int i = 0; i < _numbers.Length; i++)
         {
             long zigzag = TakeVarint();
-            _stamp[i] = unchecked(_stamp[i] + ((zigzag >>> 1) ^ -(zigzag & 1)));
+            _numbers[i] = unchecked(_numbers[i] + ((zigzag >>> 1) ^ -(zigzag & 1)));
         }
 
+        long ordinal = _numbers[0];
+        long clusterTimeMs = _numbers[1];
+        long timeMs = _numbers[2];
+        long account = _numbers[3];
+        bool hasNoAuthor = timeMs == 0 && account == 0;
+        bool hasValidAuthor = timeMs is > 0 and <= Attribution.MaxTimeMs && account >= Attribution.LeaseExpiry;
         Require(
-            _stamp
-                is [>= 0 and <= int.MaxValue, >= 0, ..]
-                    and ([.., 0, 0] or [.., > 0 and <= Attribution.MaxTimeMs, >= Attribution.LeaseExpiry])
-                && _stamp[1] <= _header.ClusterTimeMs,
+            ordinal is >= 0 and <= int.MaxValue
+                && clusterTimeMs >= 0
+                && clusterTimeMs <= _header.ClusterTimeMs
+                && (hasNoAuthor || hasValidAuthor),
             "a key has an impossible time or author"
         );
         return stamp with
         {
-            Ordinal = (int)_stamp[0],
-            ClusterTimeMs = _stamp[1],
-            Attribution = new Attribution(_stamp[2], _stamp[3]),
+            Ordinal = (int)ordinal,
+            ClusterTimeMs = clusterTimeMs,
+            Attribution = new Attribution(timeMs, account),
         };
     }
 

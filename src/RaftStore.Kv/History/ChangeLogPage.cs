@@ -50,10 +50,14 @@ public sealed class ChangeLogPage
 
     // The positions of the earliest changes seen in the current revision, latest first.
     private readonly Queue<long> _listed = new();
+
+    // Positions in the event log. The page reads backwards from _end to _start; the next change is at _position - 1.
     private readonly long _start;
     private readonly long _end;
     private long _position;
     private long _bytes;
+
+    // The revision that is being read, and its counts so far; null between revisions.
     private VersionMetadata? _current;
     private (long Puts, long Deletes) _counts;
 
@@ -110,10 +114,9 @@ public sealed class ChangeLogPage
 
             if (_keys.Contains(next.Key))
             {
-                _shared = (
-                    _position - 1,
-                    _counts == default ? next.Key.Length : next.Key.CommonPrefixLength(SharedPrefix(store))
-                );
+                bool isFirstKey = _counts == default;
+                int sharedBytes = isFirstKey ? next.Key.Length : next.Key.CommonPrefixLength(SharedPrefix(store));
+                _shared = (_position - 1, sharedBytes);
                 _counts = next.IsTombstone ? (_counts.Puts, _counts.Deletes + 1) : (_counts.Puts + 1, _counts.Deletes);
                 _listed.Enqueue(_position - 1);
             }

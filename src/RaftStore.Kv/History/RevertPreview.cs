@@ -84,9 +84,13 @@ public sealed class RevertPreview
         return !_scan.IsOver;
     }
 
-    private void Cover(ReadOnlySpan<byte> key)
+    /// <summary>
+    /// Adds a key to <see cref="RevisionKeys"/>. Beyond the maximum, one common prefix replaces the keys.
+    /// </summary>
+    private void AddRevisionKey(ReadOnlySpan<byte> key)
     {
-        if (++_examinedKeys <= MaxRevisionKeys)
+        _examinedKeys++;
+        if (_examinedKeys <= MaxRevisionKeys)
         {
             _revisionKeys.Add(KvRange.Only(key.ToArray()));
         }
@@ -107,7 +111,7 @@ public sealed class RevertPreview
         if (_command.IsWholeRevision)
         {
             _reader.View.DemandOneOfMany(current.Key);
-            Cover(current.Key);
+            AddRevisionKey(current.Key);
         }
 
         Cost += RevertCheck.CostOf(target, current);
@@ -127,17 +131,16 @@ public sealed class RevertPreview
                 Puts++;
             }
 
-            PutBytes += target?.StoredBytes + KvLimits.VersionOverheadBytes ?? 0;
+            PutBytes += target is { } old ? old.StoredBytes + KvLimits.VersionOverheadBytes : 0;
         }
-        else if (
-            DiffScan.HasLease(target, current)
-            && DiffScan.Differs(target, current)
-            && ++Leased <= MaxLeasedKeys
-            && _leasedKeyBytes < MaxLeasedKeyBytes
-        )
+        else if (DiffScan.HasLease(target, current) && DiffScan.Differs(target, current))
         {
-            _leasedKeys.Add(current.Key.ToArray());
-            _leasedKeyBytes += current.Key.Length;
+            Leased++;
+            if (Leased <= MaxLeasedKeys && _leasedKeyBytes < MaxLeasedKeyBytes)
+            {
+                _leasedKeys.Add(current.Key.ToArray());
+                _leasedKeyBytes += current.Key.Length;
+            }
         }
 
         return true;

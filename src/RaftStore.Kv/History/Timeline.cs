@@ -48,11 +48,7 @@ public static class Timeline
             Attribution.LeaseExpiry => new(AuthorKind.LeaseExpiry, "lease expiry"),
             0 => new(AuthorKind.Anonymous, "anonymous"),
             AuthAccount.ClusterNumber => new(AuthorKind.Cluster, "cluster"),
-            _ => (
-                view.Table<AuthView>().Find(account)
-                ?? view.Table<FormerAccountsView>().Accounts.GetValueOrDefault(account)
-            )
-                is { } found
+            _ => FindAccount(view, account) is { } found
                 ? new(found.IsToken ? AuthorKind.Token : AuthorKind.User, found.Name)
                 : new(AuthorKind.Unknown, FormattableString.Invariant($"deleted account {account}")),
         };
@@ -83,6 +79,7 @@ public static class Timeline
         using StoreLock.LockScope scope = store.EnterRead(ChangeId.EndOf(dropped));
         return (Find(bounds.MinClusterMs), Find(bounds.MaxClusterMs));
 
+        // The newest revision at a cluster time: a binary search for the first later event.
         long Find(long clusterMs)
         {
             long next = store.FindEventAfter(ChangeId.EndOf(dropped));
@@ -130,4 +127,7 @@ public static class Timeline
         view.Demand(parts.Length > 0);
         return parts;
     }
+
+    private static AuthAccount? FindAccount(KvView view, long account) =>
+        view.Table<AuthView>().Find(account) ?? view.Table<FormerAccountsView>().Accounts.GetValueOrDefault(account);
 }

@@ -6,8 +6,9 @@ namespace RaftStore.Kv.Locks;
 /// The live keys that are claims on locks, sorted by lock and then by arrival. Immutable, so any thread may read it.
 /// </summary>
 /// <remarks>
-/// The index follows from the keys, so it is in neither the snapshots nor the state hash. Without it, each fenced write
-/// would have to scan the lock's prefix, which may hold any number of other keys. Finding a claim takes O(log n).
+/// A <i>claim</i> is the key of a lock's holder or of a waiter (<see cref="LockClaim"/>). The index follows from the
+/// keys, so it is in neither the snapshots nor the state hash. Without it, each fenced write would have to scan the
+/// lock's prefix, which may hold any number of other keys. Finding a claim takes O(log n).
 /// </remarks>
 public sealed class LockIndex
 {
@@ -116,7 +117,10 @@ public sealed class LockIndex
         );
     }
 
-    /// <summary>A claim to search for. No search finds it, because every real claim has a lease.</summary>
+    /// <summary>
+    /// A claim to search for. No search finds it, because every real claim has a lease. So <c>IndexOf</c> always
+    /// returns the complement of its insertion point.
+    /// </summary>
     private static LockClaim Probe(ReadOnlySpan<byte> name, long token) =>
         new(LockClaim.KeyOf(name, lease: 0), Lease: 0, token, ModRevision: 0);
 

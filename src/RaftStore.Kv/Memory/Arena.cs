@@ -20,15 +20,19 @@ internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDis
     internal const byte Poison = 0xDD;
 
     private const int OffsetBits = 21;
+    private const int OffsetMask = (1 << OffsetBits) - 1;
     private const int HeaderBytes = sizeof(int);
 
     private readonly List<ArenaSegment?> _segments = [];
     private readonly Stack<int> _freeNumbers = new();
 
-    // Defragmentation keeps moved records apart from new ones. A record that has lived long enough to be moved tends to
-    // live much longer. Segments that hold only moved records rarely become fragmented.
+    // A head is a segment that records are appended to. Defragmentation keeps moved records apart from new ones. A
+    // record that has lived long enough to be moved tends to live much longer. Segments that hold only moved records
+    // rarely become fragmented.
     private ArenaSegment? _headForNew;
     private ArenaSegment? _headForMoved;
+
+    // The segment that NextToMove is emptying, and how far it has got.
     private ArenaSegment? _emptying;
     private int _emptyingOffset;
 
@@ -49,7 +53,7 @@ internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDis
         {
             ArenaSegment? segment = _segments[(int)(address >> OffsetBits)];
             KvInvariant.Check(segment is not null, "a record was read after its segment was freed");
-            Span<byte> rest = segment.Memory.Bytes[(int)(address & (DefaultSegmentBytes - 1))..];
+            Span<byte> rest = segment.Memory.Bytes[(int)(address & OffsetMask)..];
             int length = BinaryPrimitives.ReadInt32LittleEndian(rest);
             KvInvariant.Check(length >= 0, "a record was read after it was freed");
             return rest.Slice(HeaderBytes, length);
@@ -58,7 +62,7 @@ internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDis
 
     /// <summary>Asks the processor to load the start of a record into its cache.</summary>
     internal void Prefetch(long address) =>
-        _segments[(int)(address >> OffsetBits)]!.Memory.Prefetch((int)(address & (DefaultSegmentBytes - 1)));
+        _segments[(int)(address >> OffsetBits)]!.Memory.Prefetch((int)(address & OffsetMask));
 
     /// <summary>Adds a record, which the caller then fills.</summary>
     /// <returns>Its address, below 2^43.</returns>
@@ -74,7 +78,7 @@ internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDis
         {
             record.Fill(Poison);
             BinaryPrimitives.WriteInt32LittleEndian(
-                segment.Memory.Bytes[(int)(address & (DefaultSegmentBytes - 1))..],
+                segment.Memory.Bytes[(int)(address & OffsetMask)..],
                 ~record.Length
             );
         }
@@ -101,6 +105,7 @@ internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDis
             _emptyingOffset = 0;
         }
 
+        // Skip the freed records.
         while (BinaryPrimitives.ReadInt32LittleEndian(_emptying.Memory.Bytes[_emptyingOffset..]) is < 0 and int freed)
         {
             _emptyingOffset += HeaderBytes + ~freed;
@@ -140,7 +145,8 @@ internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDis
         else if (segment is null || segment.UsedBytes + bytes > segmentBytes)
         {
             ArenaSegment? full = segment;
-            head = segment = AddSegment(segmentBytes);
+            segment = AddSegment(segmentBytes);
+            head = segment;
             if (full is not null)
             {
                 TryRelease(full);

@@ -14,6 +14,7 @@ namespace RaftStore.Kv.Memory;
 /// </remarks>
 internal sealed unsafe partial class NativeSegment : IDisposable
 {
+    // Linux's PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, MADV_NOHUGEPAGE and MADV_POPULATE_WRITE.
     private const int ReadWrite = 0x1 | 0x2;
     private const int PrivateAnonymous = 0x02 | 0x20;
     private const int NoHugePages = 15;
@@ -35,7 +36,7 @@ internal sealed unsafe partial class NativeSegment : IDisposable
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(length);
         nint start = OperatingSystem.IsLinux()
-            ? Map(0, (nuint)length, ReadWrite, PrivateAnonymous, -1, 0)
+            ? Map(address: 0, (nuint)length, ReadWrite, PrivateAnonymous, file: -1, offset: 0)
             : (nint)NativeMemory.Alloc((nuint)length);
         if (start == -1)
         {
@@ -49,7 +50,10 @@ internal sealed unsafe partial class NativeSegment : IDisposable
 
         // Disable transparent huge pages. The first write to a huge page zeroes 2 MiB, which took up to 5 ms in a VM.
         // Zeroing a huge page would stall all nodes at once.
-        _ = OperatingSystem.IsLinux() ? Advise(_start, (nuint)length, NoHugePages) : 0;
+        if (OperatingSystem.IsLinux())
+        {
+            _ = Advise(_start, (nuint)length, NoHugePages);
+        }
     }
 
     ~NativeSegment() => Free();

@@ -30,8 +30,10 @@ internal struct AbbreviatedKeys()
 
         uint head = HeadOf(key);
         ReadOnlySpan<uint> heads = _heads[.._count];
-        int start = heads.IndexOfAnyInRange(head, uint.MaxValue) is >= 0 and int notSmaller ? notSmaller : _count;
-        return (start, heads[start..].IndexOfAnyExcept(head) is >= 0 and int equal ? start + equal : _count);
+        int firstNotSmaller = heads.IndexOfAnyInRange(head, uint.MaxValue);
+        int start = firstNotSmaller >= 0 ? firstNotSmaller : _count;
+        int equalCount = heads[start..].IndexOfAnyExcept(head);
+        return (start, equalCount >= 0 ? start + equalCount : _count);
     }
 
     internal readonly void PrefetchPrefix() => NativeSegment.Prefetch(_prefix, 1);
@@ -83,7 +85,11 @@ internal struct AbbreviatedKeys()
         _count = position;
     }
 
-    internal void Remove(int position) => _heads[(position + 1).._count--].CopyTo(_heads[position..]);
+    internal void Remove(int position)
+    {
+        _heads[(position + 1).._count].CopyTo(_heads[position..]);
+        _count--;
+    }
 
     private readonly uint HeadOf(ReadOnlySpan<byte> key)
     {
@@ -93,6 +99,7 @@ internal struct AbbreviatedKeys()
             return head;
         }
 
+        // Fewer than four bytes follow the prefix, so pad them with zeros.
         for (int i = 0; i < rest.Length; i++)
         {
             head |= (uint)rest[i] << (24 - (8 * i));

@@ -69,7 +69,7 @@ internal sealed class DiffScan(VersionStore store, KvRange range, ChangeId older
             }
 
             bool isFull = maxKeys <= 0 || bytes >= IChangeScan.BatchBytes;
-            if (isFull || !TryPass(ref at, key, visitor, ref bytes))
+            if (isFull || !TryVisitKey(ref at, key, visitor, ref bytes))
             {
                 _nextKey = key.ToArray();
                 return isFull;
@@ -80,8 +80,13 @@ internal sealed class DiffScan(VersionStore store, KvRange range, ChangeId older
         return true;
     }
 
-    private bool TryPass(ref IndexCursor at, ReadOnlySpan<byte> key, DiffVisitor visitor, ref long bytes)
+    /// <summary>
+    /// Moves the cursor past a key, and visits the key if it was written between the two points. False if the visitor
+    /// declined it.
+    /// </summary>
+    private bool TryVisitKey(ref IndexCursor at, ReadOnlySpan<byte> key, DiffVisitor visitor, ref long bytes)
     {
+        // A key costs 1, and 1 more for each KiB.
         Meter?.Charge(1 + (key.Length >> 10));
         bytes += key.Length;
         IndexCursor? first = store.Index.FindVersion(at, key, older);

@@ -19,13 +19,18 @@ internal enum VersionState
 /// <summary>An entry of the index: the address of a version, and its state.</summary>
 internal readonly struct IndexSlot(long address, VersionState state)
 {
-    private readonly long _bits = (address << 2) | (long)state;
+    private const int StateBits = 2;
+    private const long StateMask = (1 << StateBits) - 1;
 
-    internal long Address => _bits >> 2;
+    private readonly long _bits = (address << StateBits) | (long)state;
 
-    internal VersionState State => (VersionState)(_bits & 3);
+    internal long Address => _bits >> StateBits;
 
-    /// <summary>1 if the slot is live, otherwise 0.</summary>
+    internal VersionState State => (VersionState)(_bits & StateMask);
+
+    /// <summary>
+    /// 1 if the slot is live, otherwise 0. Of the three states, only <c>Live</c> has its lowest bit set.
+    /// </summary>
     internal int LiveCount => (int)(_bits & (long)VersionState.Live);
 }
 
@@ -200,6 +205,8 @@ internal sealed class InnerNode : IndexNode
             {
                 if (orLive && IsUnchangedSince(since))
                 {
+                    // Nothing below this node has changed, so jump to the next live child. The loop adds the direction
+                    // again.
                     position = NextLiveChild(position, direction) - direction;
                 }
 

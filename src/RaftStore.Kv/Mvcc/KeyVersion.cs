@@ -69,9 +69,14 @@ internal readonly record struct VersionMetadata(
 internal readonly struct KeyVersion
 {
     private const int CompressedFlag = 1 << 23;
+
+    /// <summary>The position of the byte that says where the key begins.</summary>
+    private const int KeyOffsetAt = 3;
     private const int StampAt = 4;
+    private const int MaxVarints = 7;
+    private const int MaxVarintBytes = 10;
     private const int TimeBytes = 6;
-    private const int MaxHeaderBytes = StampAt + (7 * 10) + TimeBytes;
+    private const int MaxHeaderBytes = StampAt + (MaxVarints * MaxVarintBytes) + TimeBytes;
 
     private readonly Arena _arena;
 
@@ -158,7 +163,7 @@ internal readonly struct KeyVersion
         ReadOnlySpan<byte> record = arena[address];
         int keyBytes = KeyBytesOf(record);
         return keyBytes > 0
-            ? record.Slice(record[3], keyBytes)
+            ? record.Slice(record[KeyOffsetAt], keyBytes)
             : KeyAt(arena, BinaryPrimitives.ReadInt64LittleEndian(record[^sizeof(long)..]));
     }
 
@@ -194,7 +199,9 @@ internal readonly struct KeyVersion
         long age = ReadVarint(record, ref at);
         long lease = ReadVarint(record, ref at);
         Attribution attribution = default;
-        if (at < record[3])
+
+        // Any bytes that remain before the key are the attribution.
+        if (at < record[KeyOffsetAt])
         {
             // The account and the key follow the time, so eight bytes can be read.
             long timeOfDayMs = BinaryPrimitives.ReadInt64LittleEndian(record[at..]) & ((1L << (8 * TimeBytes)) - 1);
@@ -203,8 +210,8 @@ internal readonly struct KeyVersion
         }
 
         return new VersionMetadata(
-            version == 0 ? 0 : revision - age,
-            revision,
+            CreateRevision: version == 0 ? 0 : revision - age,
+            ModRevision: revision,
             version,
             lease,
             timeMs,
@@ -223,7 +230,7 @@ internal readonly struct KeyVersion
         }
 
         bool isCompressed = (BinaryPrimitives.ReadInt32LittleEndian(record) & CompressedFlag) != 0;
-        return new KvItemSpan(record[record[3]..], KeyBytesOf(record), stamp, isCompressed);
+        return new KvItemSpan(record[record[KeyOffsetAt]..], KeyBytesOf(record), stamp, isCompressed);
     }
 
     private static int KeyBytesOf(ReadOnlySpan<byte> record) =>
@@ -255,7 +262,7 @@ internal readonly struct KeyVersion
             WriteVarint(header, ref length, unchecked(stamp.Attribution.Account + 1));
         }
 
-        BinaryPrimitives.WriteInt32LittleEndian(header, key.Length | flags | (length << 24));
+        BinaryPrimitives.WriteInt32LittleEndian(header, key.Length | flags | (length << (8 * KeyOffsetAt)));
         long address = arena.Allocate(length + key.Length + value.Length);
         Span<byte> record = arena[address];
         header[..length].CopyTo(record);

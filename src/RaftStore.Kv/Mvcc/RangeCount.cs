@@ -8,6 +8,7 @@ namespace RaftStore.Kv.Mvcc;
 /// </remarks>
 internal sealed class RangeCount(VersionStore store, KvRange range, ChangeId asOf, CostMeter meter)
 {
+    // The state of the two searches: the index's scan and its count, and the event log's count and positions.
     private DiffScan? _changedKeys;
     private long _countByIndex;
     private long _countByEvents;
@@ -80,6 +81,8 @@ internal sealed class RangeCount(VersionStore store, KvRange range, ChangeId asO
         {
             meter.Charge(1);
             KeyVersion version = store.EventAt(_nextEvent);
+
+            // Only a deletion (version 0) or a creation (version 1) changes the count.
             if (version.Version <= 1 && range.Contains(version.Key))
             {
                 _countByEvents += version.IsTombstone ? 1 : -1;

@@ -5,12 +5,18 @@ namespace RaftStore.Kv.Mvcc;
 /// thread-safe.
 /// </summary>
 /// <remarks>
-/// Every method throws <see cref="RevisionCompactedException"/> if the versions to read have been reclaimed.
+/// Long work is done in time slices, which the request's <see cref="CostMeter"/> measures. Every method throws
+/// <see cref="RevisionCompactedException"/> if the versions to read have been reclaimed.
 /// </remarks>
 public sealed class RangeCursor
 {
     /// <summary>The memory overhead of each item during sorting, in bytes.</summary>
     private const int SortedItemBytes = 128;
+
+    /// <summary>Copying this many bytes into the sort buffer costs as much as one more item.</summary>
+    private const int SortedBytesPerCost = 256;
+
+    private const int BatchBytes = 64 << 10;
 
     private readonly VersionStore _store;
     private readonly ChangeId _asOf;
@@ -18,7 +24,11 @@ public sealed class RangeCursor
     private RangeScan _scan;
     private List<(byte[] KeyAndValue, int KeyBytes, VersionMetadata Stamp)>? _sorted;
     private bool _isSortDone;
+
+    // The progress of TryMeasureSorting: its own scan, the bytes of all items so far, and those of the largest.
     private (RangeScan? Scan, long Total, long Largest) _measured;
+
+    // How many items a visitor has accepted.
     private int _taken;
     private RangeCount? _count;
 
@@ -50,7 +60,8 @@ public sealed class RangeCursor
     private int Limit => Query.Limit == 0 ? int.MaxValue : Query.Limit;
 
     /// <summary>
-    /// The capacity of the sort buffer. When the buffer is full, the items beyond the query's limit are discarded.
+    /// The capacity of the sort buffer: twice the items that <see cref="Sort"/> keeps. When the buffer is full, it is
+    /// sorted and its second half is discarded.
     /// </summary>
     private long MaxSortedItems => (2L * Limit) + 2;
 
@@ -119,7 +130,9 @@ public sealed class RangeCursor
             return Scan(_scan, (in KvItemSpan item) => !Matches(item) || Offer(item, visitor)) || More;
         }
 
-        for (Sort(_sorted ??= []); _isSortDone && _taken < _sorted.Count; )
+        _sorted ??= [];
+        Sort(_sorted);
+        while (_isSortDone && _taken < _sorted.Count)
         {
             (byte[] keyAndValue, int keyBytes, VersionMetadata stamp) = _sorted[_taken];
             _meter.Charge(1);
@@ -162,7 +175,7 @@ public sealed class RangeCursor
             isOver = VisitSlice(
                 (in KvItemSpan item) =>
                 {
-                    if (bytes >= 64 << 10)
+                    if (bytes >= BatchBytes)
                     {
                         return false;
                     }
@@ -183,7 +196,13 @@ public sealed class RangeCursor
     internal long MeasureResult(long maxBytes)
     {
         long bytes = 0;
-        Visit((in KvItemSpan item) => (bytes += KvResult.ItemBytes + item.Length) <= maxBytes);
+        Visit(
+            (in KvItemSpan item) =>
+            {
+                bytes += KvResult.ItemBytes + item.Length;
+                return bytes <= maxBytes;
+            }
+        );
         Reset();
         return bytes;
     }
@@ -206,6 +225,7 @@ public sealed class RangeCursor
     private RangeScan BeginScan() =>
         new(_store, Query.Range, _asOf, Query.IsDescending && !IsSorted) { Meter = _meter };
 
+    /// <summary>Continues a scan. True at its end; false if the visitor or the time slice stopped it.</summary>
     private bool Scan(RangeScan scan, ItemVisitor visitor)
     {
         while (!scan.IsOver && !TryEndSlice())
@@ -222,6 +242,7 @@ public sealed class RangeCursor
     private bool Matches(in KvItemSpan item) =>
         Query.Created.Allow(item.CreateRevision) && Query.Modified.Allow(item.ModRevision);
 
+    /// <summary>Passes an item to the visitor, unless the limit is reached. True if the visitor accepted it.</summary>
     private bool Offer(in KvItemSpan item, ItemVisitor visitor)
     {
         More = _taken == Limit;
@@ -244,10 +265,11 @@ public sealed class RangeCursor
             if (Matches(item) && items.Count < MaxSortedItems)
             {
                 items.Add((ToSort(item).KeyAndValue.ToArray(), item.Key.Length, item.Stamp));
-                _meter.Charge(1 + (ToSort(item).Length >> 8));
+                _meter.Charge(1 + (ToSort(item).Length / SortedBytesPerCost));
                 return true;
             }
 
+            // Skip an item that is filtered out, but stop at one that does not fit.
             return !Matches(item);
         };
 

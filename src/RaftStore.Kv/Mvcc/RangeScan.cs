@@ -13,6 +13,10 @@ internal sealed class RangeScan(VersionStore store, KvRange range, ChangeId asOf
     /// <summary>A batch ends early once it has visited this many bytes of keys and values.</summary>
     private const int BatchBytes = 256 << 10;
 
+    /// <summary>A key costs 1, and 1 more for every so many of its bytes.</summary>
+    private const int KeyBytesPerCost = 1 << 10;
+
+    // _position is valid only while the index's generation equals _generation, which is -1 before the first batch.
     private IndexCursor _position;
     private long _generation = -1;
 
@@ -75,15 +79,15 @@ internal sealed class RangeScan(VersionStore store, KvRange range, ChangeId asOf
                 return true;
             }
 
-            Meter?.Charge(1 + (key.Length >> 10));
+            Meter?.Charge(1 + (key.Length / KeyBytesPerCost));
             IndexCursor next = isReverse ? at : at.Next;
             VisitedAddress = slot.Address;
-            bool hasOthers =
+            bool hasOtherVersions =
                 slot.State == VersionState.Superseded
                 || (isReverse && at.Previous?.Slot.State == VersionState.Superseded);
-            if (hasOthers && FindVersion(at, key, out next) is { } then)
+            if (hasOtherVersions && FindVersion(at, key, out next) is { } visible)
             {
-                VisitedAddress = then.Slot.Address;
+                VisitedAddress = visible.Slot.Address;
                 item = store.ItemAt(VisitedAddress);
             }
 

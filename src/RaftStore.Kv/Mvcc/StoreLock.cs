@@ -32,6 +32,9 @@ internal sealed class StoreLock
 
     private readonly ReaderWriterLockSlim _lock = new();
     private readonly ManualResetEventSlim _readerLeft = new();
+
+    // One counter for each processor. The first stride is unused, so no counter shares a cache line with the array's
+    // length.
     private readonly int[] _readers = new int[(ProcessorStripes.Count + 1) * Stride];
     private bool _hasWriter;
     private int _writerTurns;

@@ -26,7 +26,10 @@ internal static class ValueCompression
     internal static ReadOnlySpan<byte> Compress(ReadOnlySpan<byte> value, Span<byte> buffer)
     {
         BinaryPrimitives.WriteInt32LittleEndian(buffer, value.Length);
-        int length = LZ4Codec.Encode(value, buffer[sizeof(int)..(value.Length / 8 * 7)]);
+
+        // The encoder fails if the header and its output exceed seven eighths of the value's length.
+        int maxBytes = value.Length / 8 * 7;
+        int length = LZ4Codec.Encode(value, buffer[sizeof(int)..maxBytes]);
         return length > 0 ? buffer[..(sizeof(int) + length)] : [];
     }
 

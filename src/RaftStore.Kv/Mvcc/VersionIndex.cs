@@ -8,7 +8,9 @@ namespace RaftStore.Kv.Mvcc;
 /// updated in place. Not thread-safe.
 /// </summary>
 /// <remarks>
-/// A version takes twelve bytes in the index; its key stays in the arena. Only the root may be an empty leaf.
+/// A leaf has one <i>slot</i> for each version. A node also has a <i>head</i> for each slot or separator: four bytes of
+/// its key, which narrow a search (<see cref="AbbreviatedKeys"/>). A version takes twelve bytes in the index; its key
+/// stays in the arena. Only the root may be an empty leaf.
 /// </remarks>
 internal sealed class VersionIndex(Arena arena)
 {
@@ -17,6 +19,8 @@ internal sealed class VersionIndex(Arena arena)
     /// still have this many free slots.
     /// </summary>
     private const int MinCount = IndexNode.Capacity / 4;
+
+    private const int NearlyFullCount = IndexNode.Capacity / 8 * 7;
 
     /// <summary>How many slots are tried one by one before a search from the root.</summary>
     private const int NearSlots = 6;
@@ -160,7 +164,7 @@ internal sealed class VersionIndex(Arena arena)
             leaf = leaf.Next;
         }
 
-        if (position < leaf?.Count)
+        if (leaf is not null && position < leaf.Count)
         {
             arena.Prefetch(leaf.Slots[position].Address);
         }
@@ -172,12 +176,13 @@ internal sealed class VersionIndex(Arena arena)
         LeafNode leaf = at.Leaf;
         leaf.Splice(at.Position, 0, slot);
         AddHead(leaf, at.Position);
-        AddToCounts(leaf, 1, slot.LiveCount, revision);
+        AddToCounts(leaf, versions: 1, slot.LiveCount, revision);
         Generation++;
         if (leaf.Count == IndexNode.Capacity)
         {
             // If keys arrive in order, the left node gets no more inserts, so leave it nearly full.
-            Split(leaf, at.Position == leaf.Count - 1 ? leaf.Count / 8 * 7 : leaf.Count / 2);
+            bool isAppend = at.Position == leaf.Count - 1;
+            Split(leaf, isAppend ? NearlyFullCount : leaf.Count / 2);
         }
     }
 
@@ -187,16 +192,18 @@ internal sealed class VersionIndex(Arena arena)
     /// </param>
     internal static void Replace(IndexCursor at, IndexSlot slot, long revision = 0)
     {
-        AddToCounts(at.Leaf, 0, slot.LiveCount - at.Slot.LiveCount, revision);
+        AddToCounts(at.Leaf, versions: 0, slot.LiveCount - at.Slot.LiveCount, revision);
         at.Leaf.Slots[at.Position] = slot;
     }
 
     internal void Remove(IndexCursor at)
     {
-        AddToCounts(at.Leaf, -1, -at.Slot.LiveCount, revision: 0);
+        AddToCounts(at.Leaf, versions: -1, -at.Slot.LiveCount, revision: 0);
         at.Leaf.Splice(at.Position, 1);
         at.Leaf.Heads.Remove(at.Position);
         Generation++;
+
+        // Going up, remove empty nodes and merge sparse ones with their left or right neighbour.
         for (IndexNode node = at.Leaf; node.Count < MinCount && node.Parent is { } parent; node = parent)
         {
             int position = parent.PositionOf(node);
@@ -276,6 +283,7 @@ internal sealed class VersionIndex(Arena arena)
         node.Heads.Reset(KeyAt(node, 0), KeyAt(node, count - 1));
         for (int i = 0; i < count; i++)
         {
+            // This cannot fail: every key has the prefix that the first and the last key share.
             _ = node.Heads.TryInsert(i, KeyAt(node, i));
         }
     }
@@ -302,6 +310,8 @@ internal sealed class VersionIndex(Arena arena)
             }
         }
 
+        // The separator is the shortest prefix that tells the halves apart. If one key's versions span both, it is that
+        // key with a change id.
         KeyVersion first = new(arena, right.Slots[0].Address);
         int common = KeyVersion.KeyAt(arena, left.Slots[^1].Address).CommonPrefixLength(first.Key);
         AddSibling(
@@ -313,11 +323,15 @@ internal sealed class VersionIndex(Arena arena)
         );
     }
 
+    /// <summary>
+    /// Inserts the right half of a split after the left half, and splits the parent too if it is then full.
+    /// </summary>
     private void AddSibling(IndexNode left, IndexNode right, (byte[], ChangeId) separator)
     {
         if (left.Parent is not { } parent)
         {
-            Root = parent = new InnerNode { Children = { left } };
+            parent = new InnerNode { Children = { left } };
+            Root = parent;
             parent.Recount();
         }
 

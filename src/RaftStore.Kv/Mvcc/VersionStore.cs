@@ -23,7 +23,8 @@ internal readonly record struct KeyLookupResult(IndexCursor After, KeyVersion? N
 /// <remarks>
 /// One thread writes, holding <see cref="StoreLock.Write"/>. Other threads read a complete revision under
 /// <see cref="EnterRead"/>, and skip newer versions. The memory layout is not replicated, and may differ between nodes.
-/// Dropped versions leave the replicated state, but stay in memory until they are reclaimed.
+/// An <i>event</i> is a version's entry in the log by revision. Dropped versions leave the replicated state, but stay
+/// in memory until they are reclaimed.
 /// </remarks>
 internal sealed class VersionStore : IDisposable
 {
@@ -33,6 +34,7 @@ internal sealed class VersionStore : IDisposable
     /// <summary>An address fits into this many bits.</summary>
     internal const int AddressBits = 43;
 
+    /// <summary>How far from the end <see cref="FindEventAfter"/> probes first.</summary>
     private const int RecentEvents = 32;
 
     /// <summary>How far <see cref="SlotOf"/> looks around its last result.</summary>
@@ -106,11 +108,15 @@ internal sealed class VersionStore : IDisposable
     internal KeyLookupResult Find(ReadOnlySpan<byte> key, IndexNode? likelyLeaf = null)
     {
         // The likelyLeaf hint may be wrong. Trust the hint only if the key sorts between two slots of that leaf.
-        IndexCursor after =
+        if (
             likelyLeaf is LeafNode { Count: > 1 } leaf
             && Index.SeekIn(leaf, key, ChangeId.Latest) is { Position: > 0, HasSlot: true } inside
-                ? inside
-                : Index.Seek(key, ChangeId.Latest);
+        )
+        {
+            return new KeyLookupResult(inside, VersionBefore(inside, key));
+        }
+
+        IndexCursor after = Index.Seek(key, ChangeId.Latest);
         return new KeyLookupResult(after, VersionBefore(after, key));
     }
 
@@ -283,6 +289,8 @@ internal sealed class VersionStore : IDisposable
     {
         KeyVersion version = this[_arena.NextToMove()];
         IndexCursor at = SlotOf(version);
+
+        // The version's event, if it still has one. Search before the move, which frees the old record.
         long position =
             version.ModRevision < ReclaimedRevision ? -1 : FindEventAfter(version.Stamp.Id, version.Key) - 1;
         long address = _arena.Move(version.Address);
@@ -292,6 +300,7 @@ internal sealed class VersionStore : IDisposable
             Events[position] = address;
         }
 
+        // A tombstone holds the address of the version that it deletes.
         if (at.Slot.State == VersionState.Superseded && this[at.Next.Slot.Address] is { IsTombstone: true } tombstone)
         {
             tombstone.DeletedAddress = address;
@@ -316,7 +325,8 @@ internal sealed class VersionStore : IDisposable
             ? this[at.Slot.Address]
             : null;
 
-    /// <summary>The keys of a range delete are dropped in their order, so a slot is often near the last one.</summary>
+    /// <summary>Finds a version's slot in the index.</summary>
+    /// <remarks>The keys of a range delete are dropped in their order, so a slot is often near the last one.</remarks>
     private IndexCursor SlotOf(in KeyVersion version)
     {
         ReadOnlySpan<IndexSlot> slots = _lastSlot.Leaf.Slots;

@@ -14,6 +14,9 @@ public delegate bool ChangeVisitor(in KvChangeSpan change);
 /// </summary>
 public readonly ref struct KvChangeSpan
 {
+    /// <summary>Reading this many bytes counts as much as reading one more change.</summary>
+    internal const int BytesPerCost = 1 << 10;
+
     private readonly VersionStore _store;
 
     /// <summary>
@@ -42,7 +45,7 @@ public readonly ref struct KvChangeSpan
     {
         KeyVersion? found = Item.Version == 1 ? null : _store.Find(Item.Key, ChangeId.EndOf(Item.ModRevision - 1));
         previous = found is { IsTombstone: false } version ? version.AsSpan() : default;
-        _batchCost += previous.Length >> 10;
+        _batchCost += previous.Length / BytesPerCost;
         return previous.Version > 0;
     }
 }
@@ -124,8 +127,16 @@ public sealed class KvReader : IDisposable
             : default;
         valueBytes = found.ValueLength;
         attribution = found.Stamp.Attribution;
-        item = found.Version == 0 ? default : (valueBytes > maxValueBytes ? found.WithoutValue() : found).ToItem();
-        return found.Version > 0;
+
+        // Version 0 means that the key does not exist.
+        if (found.Version == 0)
+        {
+            item = default;
+            return false;
+        }
+
+        item = (valueBytes > maxValueBytes ? found.WithoutValue() : found).ToItem();
+        return true;
     }
 
     /// <summary>
@@ -153,6 +164,8 @@ public sealed class KvReader : IDisposable
     public RangeCursor Read(RangeQuery query)
     {
         View.Demand(query.Range);
+
+        // Only a deferred query has a last ordinal. Revision 0 stands for the latest.
         if (query.LastOrdinal is null)
         {
             CheckRevision(query.Revision == 0 ? View.Revision : query.Revision);
@@ -178,9 +191,12 @@ public sealed class KvReader : IDisposable
         }
 
         View.Demand(KvCommand.IsAllowed(command.Span, View.Permissions));
-        return transaction.OnlyReads
-            ? new ReadOnlyTransaction(TransactionPlan.Decode(command), Store, View)
-            : throw new ArgumentException("The transaction may write.", nameof(transaction));
+        if (!transaction.OnlyReads)
+        {
+            throw new ArgumentException("The transaction may write.", nameof(transaction));
+        }
+
+        return new ReadOnlyTransaction(TransactionPlan.Decode(command), Store, View);
     }
 
     /// <summary>
@@ -190,7 +206,8 @@ public sealed class KvReader : IDisposable
     public long CountLatest(KvRange range)
     {
         using StoreLock.LockScope scope = Store.Lock.Read();
-        return Store.ReclaimedRevision == long.MaxValue ? 0 : Store.CountLive(range);
+        bool isStoreDisposed = Store.ReclaimedRevision == long.MaxValue;
+        return isStoreDisposed ? 0 : Store.CountLive(range);
     }
 
     /// <summary>Passes the changes after a revision to a visitor, in the order in which they were made.</summary>
@@ -214,7 +231,7 @@ public sealed class KvReader : IDisposable
                 for (int cost = 0; position < end && cost < VersionStore.ReadBatch; position++)
                 {
                     KvItemSpan item = Store.EventAt(position).AsSpan();
-                    cost += 1 + (item.Length >> 10);
+                    cost += 1 + (item.Length / KvChangeSpan.BytesPerCost);
                     if (!visitor(new KvChangeSpan(Store, item, ref cost)))
                     {
                         return false;

@@ -189,8 +189,7 @@ public sealed class KvView
         Math.Clamp(Table<LeasesView>().EndOf(lease) - ClusterTimeMs, 0, lease.TtlMs);
 
     /// <summary>
-    /// Checks that this view's permissions allow reading all keys of a lease. Their observer sees only a key that
-    /// fails.
+    /// Checks that this view's permissions allow reading all keys of a lease. See <see cref="DemandOneOfMany"/>.
     /// </summary>
     /// <exception cref="AccessDeniedException">A permission is missing.</exception>
     public void Demand(KvLease lease)
@@ -202,8 +201,8 @@ public sealed class KvView
     }
 
     /// <summary>
-    /// Checks a key, and tells the permissions' observer only if that fails. A short request must not fill the audit
-    /// log.
+    /// Checks that a key may be read. The permissions report their checks to an observer for the audit log, but this
+    /// method reports only a failure, so that one request for many keys does not fill that log.
     /// </summary>
     internal void DemandOneOfMany(ReadOnlySpan<byte> key)
     {

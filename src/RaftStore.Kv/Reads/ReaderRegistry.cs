@@ -21,12 +21,14 @@ public enum ReaderKind
 /// The open readers of a store. A version is not reclaimed while an open reader may read it. Thread-safe.
 /// </summary>
 /// <remarks>
-/// Each processor has its own list and lock, and the apply thread visits one after the other. A reader that takes over
-/// another's versions joins that reader's stripe, so that a visit cannot miss both.
+/// Each processor has its own list and lock, called a stripe, and the apply thread visits one after the other. A reader
+/// that takes over another's versions joins that reader's stripe, so that a visit cannot miss both.
 /// </remarks>
 internal sealed class ReaderRegistry
 {
     private readonly Stripe[] _stripes = [.. Enumerable.Range(0, ProcessorStripes.Count).Select(_ => new Stripe())];
+
+    // Set by Close: frees the store once no reader is open.
     private Action? _whenIdle;
 
     /// <summary>The calling thread's stripe.</summary>
@@ -80,6 +82,7 @@ internal sealed class ReaderRegistry
                 bool pinsNeededMemory = holdsGarbage && isMemoryShort;
                 if (pinsNeededMemory && reader.IsMarkedForExpiry && reader.FirstChange < middle)
                 {
+                    // The reader no longer pins anything. Its reads fail once its versions are reclaimed.
                     stripe.Open.Remove(node);
                 }
 

@@ -68,6 +68,10 @@ internal static class KvSnapshotFormat
 
     internal const int VersionHeaderBytes = 48;
 
+    // Offsets in a version header.
+    private const int ValueBytesAt = 40;
+    private const int OrdinalAt = 44;
+
     private const uint AttributedFlag = 1U << 31;
 
     private const uint CompressedFlag = 1U << 30;
@@ -89,11 +93,15 @@ internal static class KvSnapshotFormat
     /// <summary>The length of a version without its value, from its first <see cref="VersionHeaderBytes"/>.</summary>
     internal static int HeaderBytesOf(ReadOnlySpan<byte> source) =>
         VersionHeaderBytes
-        + (BinaryPrimitives.ReadUInt32LittleEndian(source[40..]) >= AttributedFlag ? Attribution.EncodedBytes : 0);
+        + (
+            (BinaryPrimitives.ReadUInt32LittleEndian(source[ValueBytesAt..]) & AttributedFlag) != 0
+                ? Attribution.EncodedBytes
+                : 0
+        );
 
     /// <summary>True if the value that follows this version header is compressed.</summary>
     internal static bool IsCompressed(ReadOnlySpan<byte> source) =>
-        (BinaryPrimitives.ReadUInt32LittleEndian(source[40..]) & CompressedFlag) != 0;
+        (BinaryPrimitives.ReadUInt32LittleEndian(source[ValueBytesAt..]) & CompressedFlag) != 0;
 
     internal static void WriteHeader(Span<byte> target, StateSummary summary, int tables)
     {
@@ -127,9 +135,12 @@ internal static class KvSnapshotFormat
     {
         uint id = BinaryPrimitives.ReadUInt32LittleEndian(source);
         records = source.FieldAt(1);
-        return BinaryPrimitives.ReadUInt32LittleEndian(source[4..]) == 0 && records >= 0
-            ? id
-            : throw new FormatException($"The snapshot claims an impossible table: id {id}, {records} records.");
+        if (BinaryPrimitives.ReadUInt32LittleEndian(source[4..]) != 0 || records < 0)
+        {
+            throw new FormatException($"The snapshot claims an impossible table: id {id}, {records} records.");
+        }
+
+        return id;
     }
 
     /// <summary>
@@ -191,8 +202,8 @@ internal static class KvSnapshotFormat
         VersionMetadata stamp = version.Stamp;
         target.WriteFields(stamp.CreateRevision, stamp.ModRevision, stamp.Version, stamp.Lease, stamp.ClusterTimeMs);
         uint flags = (stamp.Attribution.IsKnown ? AttributedFlag : 0) | (version.IsCompressed ? CompressedFlag : 0);
-        BinaryPrimitives.WriteUInt32LittleEndian(target[40..], (uint)version.StoredValue.Length | flags);
-        BinaryPrimitives.WriteInt32LittleEndian(target[44..], stamp.Ordinal);
+        BinaryPrimitives.WriteUInt32LittleEndian(target[ValueBytesAt..], (uint)version.StoredValue.Length | flags);
+        BinaryPrimitives.WriteInt32LittleEndian(target[OrdinalAt..], stamp.Ordinal);
         if (stamp.Attribution.IsKnown)
         {
             stamp.Attribution.Write(target[VersionHeaderBytes..]);
@@ -208,18 +219,19 @@ internal static class KvSnapshotFormat
             Version: source.FieldAt(2),
             Lease: source.FieldAt(3),
             ClusterTimeMs: source.FieldAt(4),
-            Ordinal: BinaryPrimitives.ReadInt32LittleEndian(source[44..]),
+            Ordinal: BinaryPrimitives.ReadInt32LittleEndian(source[OrdinalAt..]),
             Attribution: HeaderBytesOf(source) > VersionHeaderBytes
                 ? Attribution.Read(source[VersionHeaderBytes..])
                 : default
         );
-        uint claimedBytes = BinaryPrimitives.ReadUInt32LittleEndian(source[40..]) & ~(AttributedFlag | CompressedFlag);
-        bool tombstone = stamp.Version == 0;
+        uint claimedBytes =
+            BinaryPrimitives.ReadUInt32LittleEndian(source[ValueBytesAt..]) & ~(AttributedFlag | CompressedFlag);
+
         bool isValid =
             claimedBytes <= HardLimits.MaxValueBytes
             && stamp is { Ordinal: >= 0, Version: >= 0, ClusterTimeMs: >= 0, ModRevision: > 0 }
             && (
-                tombstone
+                stamp.IsTombstone
                     ? stamp.CreateRevision == 0 && claimedBytes == 0
                     : stamp.CreateRevision > 0 && stamp.CreateRevision <= stamp.ModRevision
             );

@@ -17,7 +17,8 @@ public sealed class KvSnapshotLoader
 {
     private const string IfNewer = "If a newer version of RaftStore wrote it, start that version.";
 
-    private readonly byte[] _numbers = new byte[KvSnapshotFormat.HeaderBytes];
+    // Holds each kind of header in turn.
+    private readonly byte[] _headerBuffer = new byte[KvSnapshotFormat.HeaderBytes];
     private readonly bool _checksOnly;
 
     // The current key, followed by its current value.
@@ -43,6 +44,8 @@ public sealed class KvSnapshotLoader
 
     private StateSummary? _header;
     private KvState? _state;
+
+    // The state hash that the header records.
     private UInt128 _hash;
     private int _tablesLeft;
     private StateTable? _table;
@@ -59,7 +62,7 @@ public sealed class KvSnapshotLoader
     /// </param>
     public KvSnapshotLoader(bool checksOnly = false)
     {
-        _target = _numbers;
+        _target = _headerBuffer;
         _checksOnly = checksOnly;
     }
 
@@ -126,20 +129,23 @@ public sealed class KvSnapshotLoader
         // A loader can be completed only once, so that two stores never share the same mutable state.
         _part = SnapshotSection.Refused;
         StateSummary counted = _header with { VersionSum = _totals.HashSum };
-        return counted.Matches(_totals) && counted.Hash() == _hash
-            ? new KvSnapshotInfo(
-                counted.Revision,
-                counted.CompactedRevision,
-                counted.AppliedIndex,
-                counted.ClusterTimeMs,
-                _totals.LiveKeys,
-                _totals.Versions,
-                counted.StoredBytes,
-                counted.HashText()
-            )
-            : throw new FormatException(
+        if (!counted.Matches(_totals) || counted.Hash() != _hash)
+        {
+            throw new FormatException(
                 $"The snapshot's {_totals.Keys} keys of {_totals.StoredBytes} bytes do not match the state hash that it records."
             );
+        }
+
+        return new KvSnapshotInfo(
+            counted.Revision,
+            counted.CompactedRevision,
+            counted.AppliedIndex,
+            counted.ClusterTimeMs,
+            _totals.LiveKeys,
+            _totals.Versions,
+            counted.StoredBytes,
+            counted.HashText()
+        );
     }
 
     /// <summary>
@@ -204,7 +210,7 @@ public sealed class KvSnapshotLoader
 
     private void TakeHeader()
     {
-        _header = KvSnapshotFormat.ReadHeader(_numbers, out _tablesLeft, out _hash, OldestRules);
+        _header = KvSnapshotFormat.ReadHeader(_headerBuffer, out _tablesLeft, out _hash, OldestRules);
         _state = new KvState(KvLimits.Default) { Rules = RulesVersion.None };
         _keysLeft = _header.EntryCount;
         ExpectTableOrKey();
@@ -212,7 +218,7 @@ public sealed class KvSnapshotLoader
 
     private void TakeTableHeader()
     {
-        uint id = KvSnapshotFormat.ReadTableHeader(_numbers, out _recordsLeft);
+        uint id = KvSnapshotFormat.ReadTableHeader(_headerBuffer, out _recordsLeft);
         _table = _state!.Tables.Find(id)
             ?? throw new FormatException($"The snapshot holds a table {id} that this version does not know. {IfNewer}");
         _tablesLeft--;
@@ -221,7 +227,7 @@ public sealed class KvSnapshotLoader
 
     private void TakeRecordHeader()
     {
-        uint recordBytes = BinaryPrimitives.ReadUInt32LittleEndian(_numbers);
+        uint recordBytes = BinaryPrimitives.ReadUInt32LittleEndian(_headerBuffer);
         if (recordBytes > TableView.MaxRecordBytes)
         {
             throw new FormatException($"The snapshot holds a record of {recordBytes} bytes.");
@@ -245,8 +251,8 @@ public sealed class KvSnapshotLoader
 
     private void TakeKeyHeader()
     {
-        uint keyBytes = BinaryPrimitives.ReadUInt32LittleEndian(_numbers);
-        _versionsLeft = BinaryPrimitives.ReadUInt32LittleEndian(_numbers.AsSpan(4));
+        uint keyBytes = BinaryPrimitives.ReadUInt32LittleEndian(_headerBuffer);
+        _versionsLeft = BinaryPrimitives.ReadUInt32LittleEndian(_headerBuffer.AsSpan(4));
         if (keyBytes is 0 or > HardLimits.MaxKeyBytes || _versionsLeft == 0)
         {
             throw new FormatException($"The snapshot holds a key of {keyBytes} bytes with {_versionsLeft} versions.");
@@ -270,25 +276,30 @@ public sealed class KvSnapshotLoader
         _previousVersion = null;
         _previousBytes = 0;
         _totals.Keys++;
-        Expect(SnapshotSection.VersionHeader, _numbers, KvSnapshotFormat.VersionHeaderBytes);
+        Expect(SnapshotSection.VersionHeader, _headerBuffer, KvSnapshotFormat.VersionHeaderBytes);
     }
 
     private void TakeVersionHeader()
     {
-        if (KvSnapshotFormat.HeaderBytesOf(_numbers) is var headerBytes && headerBytes > _wantedBytes)
+        // The header is longer if it has an attribution. Keep what has arrived, and wait for the rest.
+        int headerBytes = KvSnapshotFormat.HeaderBytesOf(_headerBuffer);
+        if (headerBytes > _wantedBytes)
         {
-            Expect(SnapshotSection.VersionHeader, _numbers, headerBytes, _filledBytes);
+            Expect(SnapshotSection.VersionHeader, _headerBuffer, headerBytes, _filledBytes);
             return;
         }
 
-        _stamp = KvSnapshotFormat.ReadVersionHeader(_numbers, out int valueBytes);
+        _stamp = KvSnapshotFormat.ReadVersionHeader(_headerBuffer, out int valueBytes);
 
         // A version that is still in history must be preceded in the snapshot by the version that it replaced. Only a
         // key's oldest version may be at or below the header's DroppedRevision.
+        bool createsKey = _stamp.Version == 1;
+        bool keyWasAbsent = _previousBytes == 0;
+        bool isOldest = _previous.ModRevision == 0;
         bool follows =
             _stamp.ModRevision > _header!.DroppedRevision
-                ? (_stamp.Version == 1) == (_previousBytes == 0)
-                : _previous.ModRevision == 0 && !_stamp.IsTombstone;
+                ? createsKey == keyWasAbsent
+                : isOldest && !_stamp.IsTombstone;
         if (
             !follows
             || !_stamp.Id.IsAfter(_previous.Id)
@@ -303,6 +314,7 @@ public sealed class KvSnapshotLoader
 
         if (_keyAndValue.Length < _keyBytes + valueBytes)
         {
+            // Grow by at least a quarter, so that slowly growing values cause few copies.
             Array.Resize(ref _keyAndValue, Math.Max(_keyBytes + valueBytes, _keyAndValue.Length / 4 * 5));
         }
 
@@ -312,7 +324,7 @@ public sealed class KvSnapshotLoader
     private void TakeVersion()
     {
         ReadOnlySpan<byte> stored = _keyAndValue.AsSpan(0, _wantedBytes);
-        bool isCompressed = KvSnapshotFormat.IsCompressed(_numbers);
+        bool isCompressed = KvSnapshotFormat.IsCompressed(_headerBuffer);
         KvItemSpan version = new(isCompressed ? Decompress(stored) : stored, _keyBytes, _stamp);
         _totals.Add(version, _previousBytes);
         _previous = _stamp;
@@ -327,7 +339,7 @@ public sealed class KvSnapshotLoader
 
         if (--_versionsLeft > 0)
         {
-            Expect(SnapshotSection.VersionHeader, _numbers, KvSnapshotFormat.VersionHeaderBytes);
+            Expect(SnapshotSection.VersionHeader, _headerBuffer, KvSnapshotFormat.VersionHeaderBytes);
             return;
         }
 
@@ -364,7 +376,7 @@ public sealed class KvSnapshotLoader
     {
         if (_recordsLeft > 0)
         {
-            Expect(SnapshotSection.RecordHeader, _numbers, TableView.RecordHeaderBytes);
+            Expect(SnapshotSection.RecordHeader, _headerBuffer, TableView.RecordHeaderBytes);
         }
         else
         {
@@ -376,7 +388,7 @@ public sealed class KvSnapshotLoader
     {
         if (_tablesLeft > 0)
         {
-            Expect(SnapshotSection.TableHeader, _numbers, KvSnapshotFormat.TableHeaderBytes);
+            Expect(SnapshotSection.TableHeader, _headerBuffer, KvSnapshotFormat.TableHeaderBytes);
             return;
         }
 
@@ -393,7 +405,7 @@ public sealed class KvSnapshotLoader
     {
         if (_keysLeft > 0)
         {
-            Expect(SnapshotSection.KeyHeader, _numbers, KvSnapshotFormat.KeyHeaderBytes);
+            Expect(SnapshotSection.KeyHeader, _headerBuffer, KvSnapshotFormat.KeyHeaderBytes);
         }
         else
         {

@@ -35,7 +35,7 @@ internal sealed class SnapshotWriter(
     private readonly ChangeId _last = ChangeId.EndOf(summary.Revision);
     private VersionTotals _totals;
     private long _writtenBytes;
-    private long _savedBytes;
+    private long _bytesSavedByCompression;
     private long _reportedBytes;
 
     // Where the next batch resumes: the current key, its last written version (id and size), and the number of its
@@ -49,7 +49,7 @@ internal sealed class SnapshotWriter(
     /// The bytes written so far, plus those that compression has saved. Every value is decompressed and hashed, so this
     /// measures the work.
     /// </summary>
-    internal long UncompressedBytes => _writtenBytes + _savedBytes;
+    internal long UncompressedBytes => _writtenBytes + _bytesSavedByCompression;
 
     /// <summary>
     /// Writes the snapshot lazily, one piece per enumeration step. Each step returns the bytes written so far.
@@ -126,6 +126,8 @@ internal sealed class SnapshotWriter(
         {
             store.Index.PrefetchAfter(at);
             KeyVersion version = store[at.Slot.Address];
+
+            // Between two keys: find the first version to write of the next one.
             if (_versionsLeft == 0)
             {
                 IndexCursor first = BeginKey(version, at);
@@ -140,6 +142,8 @@ internal sealed class SnapshotWriter(
             if (_versionsLeft > 0)
             {
                 Copy(version.AsSpan());
+
+                // After the key's last version in the snapshot, skip those that were written later.
                 at =
                     _versionsLeft == 0 && at.Slot.State == VersionState.Superseded
                         ? store.Index.SeekFrom(at, version.Key, ChangeId.Latest)
@@ -168,6 +172,8 @@ internal sealed class SnapshotWriter(
     private IndexCursor BeginKey(in KeyVersion oldest, IndexCursor at)
     {
         ReadOnlySpan<byte> key = oldest.Key;
+
+        // The count for a key with only one version. A superseded slot means that it has more.
         _versionsLeft = oldest.Stamp.Id.IsAfter(_last) ? 0 : 1;
         if (at.Slot.State == VersionState.Superseded)
         {
@@ -217,6 +223,6 @@ internal sealed class SnapshotWriter(
         KvSnapshotFormat.WriteVersionHeader(record, version);
         version.StoredValue.CopyTo(record[headerBytes..]);
         _batch.Advance(headerBytes + version.StoredValue.Length);
-        _savedBytes += version.ValueLength - version.StoredValue.Length;
+        _bytesSavedByCompression += version.ValueLength - version.StoredValue.Length;
     }
 }

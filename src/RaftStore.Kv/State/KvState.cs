@@ -23,10 +23,10 @@ namespace RaftStore.Kv.State;
 /// <see cref="MayDrop"/> decides which events can be dropped. Each log entry has a budget that limits how many old
 /// events it may drop. An entry's budget is the number of events that the entry created, plus <see cref="SpareTrims"/>.
 /// The budget grows by <see cref="TrimsPerMs"/> events for each millisecond of cluster time since the previous entry.
-/// The budget spreads a large compaction over many entries, and so leaves most of the apply thread's time for writes.
-/// The events of one revision are always dropped by the same log entry. If one log entry drops more events than its
-/// budget allows, the excess is deducted from later entries' budgets. A log entry also drops old history if its writes
-/// need the space.
+/// Dropping one event is called a trim. The budget spreads a large compaction over many entries, and so leaves most of
+/// the apply thread's time for writes. The events of one revision are always dropped by the same log entry. If one log
+/// entry drops more events than its budget allows, the excess is deducted from later entries' budgets. A log entry also
+/// drops old history if its writes need the space.
 /// </para>
 /// </remarks>
 #pragma warning disable CA1001 // KvStore disposes of the versions, once their readers have ended.
@@ -54,10 +54,13 @@ internal sealed class KvState
     internal const int TrimWindowMs = 32;
 
     /// <summary>
-    /// The cost of dropping one event from history, in budget units. Dropping a key's creation event is cheaper (1
-    /// unit), because there is no previous version to free.
+    /// The cost of dropping one event from history, in parts: the unit of the budget. Dropping a key's creation event
+    /// costs only one part, because there is no previous version to free.
     /// </summary>
     private const int PartsPerTrim = 16;
+
+    /// <summary>The limit of <see cref="OwedTrims"/>: the budget of one second.</summary>
+    private const long MaxOwedParts = 1000L * TrimsPerMs * PartsPerTrim;
 
     private VersionTotals _totals;
 
@@ -75,7 +78,7 @@ internal sealed class KvState
     private bool _hasRevision;
 
     // The current entry's remaining budget for dropping history; negative if the entry has exceeded its budget.
-    private long _share;
+    private long _budgetParts;
 
     // How many bytes of the quota were free when a write was last refused for lack of space. This field returns to null
     // when a write that needs space is accepted.
@@ -169,8 +172,8 @@ internal sealed class KvState
     internal bool HasDroppedRevision { get; private set; }
 
     /// <summary>
-    /// How much more history earlier log entries dropped than their budgets allowed. This excess is deducted from the
-    /// next entry's budget for dropping history.
+    /// How much more history earlier log entries dropped than their budgets allowed, in parts (see
+    /// <see cref="PartsPerTrim"/>). This excess is deducted from the next entry's budget for dropping history.
     /// </summary>
     internal long OwedTrims { get; private set; }
 
@@ -201,7 +204,8 @@ internal sealed class KvState
         Tables.StoredBytes + _totals.LiveCost + Leases.ExtraBytes + Locks.MemoryBytes + Results.ExtraBytes;
 
     /// <inheritdoc cref="Reads.KvView.IsFull"/>
-    internal bool IsFull => Limits.EffectiveQuotaBytes - LiveBytes <= _freeBytesAtRefusal;
+    internal bool IsFull =>
+        _freeBytesAtRefusal is { } freeAtRefusal && Limits.EffectiveQuotaBytes - LiveBytes <= freeAtRefusal;
 
     /// <inheritdoc cref="Reads.KvView.EvictedRevision"/>
     internal long EvictedRevision { get; private set; }
@@ -243,6 +247,11 @@ internal sealed class KvState
     internal bool HasBacklog =>
         DroppedRevision < CompactedRevision && OldestEvent is { } oldest && oldest.ModRevision <= CompactedRevision;
 
+    /// <summary>
+    /// The memory that <see cref="HasDroppedRevision"/> may cost: 1/16 of the quota, but 2 to 32 MiB.
+    /// </summary>
+    private long MaxDroppedBytes => Math.Clamp(Limits.EffectiveQuotaBytes / 16, 2 << 20, 32 << 20);
+
     private KeyVersion? OldestEvent => _oldestEvent < Versions.Events.End ? Versions.EventAt(_oldestEvent) : null;
 
     /// <summary>
@@ -251,13 +260,18 @@ internal sealed class KvState
     private bool IsHistoryTooLarge =>
         HistoryBytes > Math.Clamp(Limits.EffectiveQuotaBytes - LiveBytes, 0, Limits.MaxHistoryBytes);
 
-    /// <summary>True if the quota allows a write.</summary>
+    /// <summary>True if the quota allows a write. Also updates <see cref="IsFull"/>.</summary>
     /// <param name="growthBytes">How much the write increases <see cref="LiveBytes"/>.</param>
     internal bool HasCapacityFor(long growthBytes)
     {
-        if (Limits.IsReadOnly || growthBytes <= 0)
+        if (Limits.IsReadOnly)
         {
-            return !Limits.IsReadOnly;
+            return false;
+        }
+
+        if (growthBytes <= 0)
+        {
+            return true;
         }
 
         long freeBytes = Limits.EffectiveQuotaBytes - LiveBytes;
@@ -293,7 +307,7 @@ internal sealed class KvState
         _hasRevision = false;
         _changes = 0;
         _usedBytesBefore = UsedBytes;
-        _share = ((SpareTrims + (TrimsPerMs * Math.Min(elapsedMs, TrimWindowMs))) * PartsPerTrim) - OwedTrims;
+        _budgetParts = ((SpareTrims + (TrimsPerMs * Math.Min(elapsedMs, TrimWindowMs))) * PartsPerTrim) - OwedTrims;
         Steps++;
     }
 
@@ -319,7 +333,8 @@ internal sealed class KvState
         BeginRevision();
         VersionMetadata live = was.Live?.Stamp ?? new VersionMetadata { CreateRevision = Revision };
         KeyVersion version = Write(was, key, value, live.CreateRevision, live.Version + 1, lease);
-        KvInvariant.Check(Reindex(key, live, version.Stamp), "a key was put under a lease that does not exist");
+        bool leaseExists = Reindex(key, live, version.Stamp);
+        KvInvariant.Check(leaseExists, "a key was put under a lease that does not exist");
         return version;
     }
 
@@ -396,9 +411,11 @@ internal sealed class KvState
         {
             // Once one event of a revision is dropped, drop the rest too, even if that exceeds the log entry's budget.
             KeyVersion oldest = Versions.EventAt(_oldestEvent);
+
+            // An entry that makes the store grow beyond its limits also drops history regardless of its budget.
             bool isDue =
                 oldest.ModRevision == DroppedRevision
-                || (_share > 0 && MayDrop(oldest))
+                || (_budgetParts > 0 && MayDrop(oldest))
                 || (IsHistoryTooLarge && UsedBytes > _usedBytesBefore);
             if (!isDue)
             {
@@ -426,13 +443,14 @@ internal sealed class KvState
             CompactedRevision = Math.Max(CompactedRevision, DroppedRevision);
             _oldestEvent++;
             DropSuperseded(oldest);
-            _share -= oldest.Version == 1 ? 1 : PartsPerTrim;
+            bool isCreation = oldest.Version == 1;
+            _budgetParts -= isCreation ? 1 : PartsPerTrim;
             Steps++;
         }
 
         // If this entry dropped more events than its budget allows, later entries drop fewer to make up for it. Cap the
         // amount carried over, so that dropping one large revision does not stall compaction for long.
-        OwedTrims = Math.Clamp(-_share, 0, 1000L * TrimsPerMs * PartsPerTrim);
+        OwedTrims = Math.Clamp(-_budgetParts, 0, MaxOwedParts);
         return true;
     }
 
@@ -452,6 +470,8 @@ internal sealed class KvState
             }
 
             revision = oldest.ModRevision;
+
+            // Version 1 created its key and replaced nothing, so dropping it frees no bytes.
             if (oldest.Version != 1)
             {
                 bytes -=
@@ -521,9 +541,10 @@ internal sealed class KvState
 
         // Count the key as new if its tombstone was already dropped from history, even if that tombstone is still in
         // memory.
-        _totals.Keys += replacedBytes > 0 || was.Newest?.ModRevision > DroppedRevision ? 0 : 1;
+        bool isCounted = replacedBytes > 0 || (was.Newest is { } newest && newest.ModRevision > DroppedRevision);
+        _totals.Keys += isCounted ? 0 : 1;
         _changes++;
-        _share += PartsPerTrim;
+        _budgetParts += PartsPerTrim;
         Steps++;
         return version;
     }
@@ -548,7 +569,7 @@ internal sealed class KvState
         return address.Value;
     }
 
-    // When an event is dropped from history, removes the version that the event replaced.
+    // When an event is dropped from history, removes the version that the event replaced. Version 1 replaced none.
     private void DropSuperseded(in KeyVersion version)
     {
         if (version.Version == 1)
@@ -559,7 +580,7 @@ internal sealed class KvState
         KvItemSpan replaced = Versions.ItemAt(ReplacedAddress(version));
         _totals.Remove(replaced);
         _droppedBytes += replaced.Length + KvLimits.VersionOverheadBytes;
-        HasDroppedRevision &= _droppedBytes <= Math.Clamp(Limits.EffectiveQuotaBytes / 16, 2 << 20, 32 << 20);
+        HasDroppedRevision &= _droppedBytes <= MaxDroppedBytes;
         if (version.IsTombstone)
         {
             _totals.Remove(version.AsSpan());

@@ -108,6 +108,8 @@ internal record struct VersionTotals
             (ulong)stamp.Attribution.TimeMs,
             unchecked((ulong)stamp.Attribution.Account),
         ];
+
+        // Without an attribution, its two parts are left out.
         return Hash128.Of(stamp.Attribution.IsKnown ? parts : parts[..^2]);
     }
 }

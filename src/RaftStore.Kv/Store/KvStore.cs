@@ -31,12 +31,12 @@ public sealed class KvStore : IDisposable
     /// Segments are defragmented once freed bytes exceed 1/4 of the live bytes, or 1/16 if memory is low.
     /// </summary>
     private const int WasteDivisor = 4;
-    private const int WasteDivisorIfShort = 16;
+    private const int WasteDivisorIfMemoryShort = 16;
 
     private readonly KvState _state;
     private readonly ReaderRegistry _readers = new();
     private readonly TableChangeLog _tableChanges;
-    private StateHash[] _recorded = [];
+    private StateHash[] _recordedHashes = [];
     private KvView _current;
     private long _memoryBytes;
 
@@ -192,10 +192,13 @@ public sealed class KvStore : IDisposable
             };
         }
 
-        if (
-            _state.Rules == RulesVersion.None
-            && !(CommandLayout.TryRead(command, out UpgradeRulesCommand first) && first.Version >= RulesVersion.Oldest)
-        )
+        if (_state.Rules != RulesVersion.None)
+        {
+            return;
+        }
+
+        // The first command of a log must set the rules.
+        if (!CommandLayout.TryRead(command, out UpgradeRulesCommand first) || first.Version < RulesVersion.Oldest)
         {
             throw new UnknownCommandException(RulesVersionTable.TooOld) { IsTooOld = true };
         }
@@ -266,8 +269,10 @@ public sealed class KvStore : IDisposable
         Volatile.Write(ref _memoryBytes, _state.Versions.MemoryBytes);
         if (_state.AppliedIndex % RecordedHashInterval == 0)
         {
-            ReadOnlySpan<StateHash> kept = _recorded.AsSpan(Math.Max(0, _recorded.Length - MaxRecordedHashes + 1));
-            _recorded = [.. kept, new StateHash(_state.AppliedIndex, _state.Summarize().HashText())];
+            ReadOnlySpan<StateHash> kept = _recordedHashes.AsSpan(
+                Math.Max(0, _recordedHashes.Length - MaxRecordedHashes + 1)
+            );
+            _recordedHashes = [.. kept, new StateHash(_state.AppliedIndex, _state.Summarize().HashText())];
         }
 
         return true;
@@ -299,7 +304,7 @@ public sealed class KvStore : IDisposable
             _state.Rules = RulesVersion.Latest;
         }
 
-        _recorded = [];
+        _recordedHashes = [];
         Volatile.Write(ref _current, View());
     }
 
@@ -335,10 +340,16 @@ public sealed class KvStore : IDisposable
     {
         KvInvariant.Check(!_entry.IsOpen, "memory was reclaimed in the middle of an entry");
         VersionStore versions = _state.Versions;
-        int divisor = isMemoryShort ? WasteDivisorIfShort : WasteDivisor;
+        int divisor = isMemoryShort ? WasteDivisorIfMemoryShort : WasteDivisor;
         long needed = HasGarbage ? _readers.OldestNeeded(_current.FirstChange) : 0;
-        while (versions.HasEventsBefore(needed) is var canFree && (canFree || versions.IsFragmented(divisor)))
+        while (true)
         {
+            bool canFree = versions.HasEventsBefore(needed);
+            if (!canFree && !versions.IsFragmented(divisor))
+            {
+                return false;
+            }
+
             if (maxVersions-- == 0)
             {
                 return true;
@@ -356,13 +367,11 @@ public sealed class KvStore : IDisposable
 
             Volatile.Write(ref _memoryBytes, versions.MemoryBytes);
         }
-
-        return false;
     }
 
     /// <summary>
-    /// Expires the clients' readers that pin compacted versions while memory is short, at two checks in a row, oldest
-    /// first. Call this method every <see cref="ReaderCheckIntervalMs"/>. Thread-safe.
+    /// Expires the clients' readers, oldest first, that pin compacted versions while memory is short. A reader expires
+    /// only after two such checks in a row. Call this method every <see cref="ReaderCheckIntervalMs"/>. Thread-safe.
     /// </summary>
     public void CheckReaders(bool isMemoryShort) => _readers.Check(Current.FirstChange, isMemoryShort);
 
@@ -384,5 +393,5 @@ public sealed class KvStore : IDisposable
         }
     }
 
-    private KvView View() => new(_state, _readers, _recorded, _tableChanges);
+    private KvView View() => new(_state, _readers, _recordedHashes, _tableChanges);
 }

@@ -6,12 +6,12 @@ namespace RaftStore.Kv.Tables;
 /// <summary>All accounts, roles and issuers, and whether authentication is on.</summary>
 internal sealed class AuthTable : StateTable
 {
-    private UInt128 _sum;
+    private UInt128 _hashSum;
     private long _storedBytes;
 
     /// <summary>The table as it is now.</summary>
     internal AuthView Current { get; private set; } =
-        new(0, isEnabled: false, ImmutableSortedDictionary<AuthRecordId, AuthRecord>.Empty, 0);
+        new(revision: 0, isEnabled: false, ImmutableSortedDictionary<AuthRecordId, AuthRecord>.Empty, sum: 0);
 
     /// <inheritdoc/>
     internal override long StoredBytes => _storedBytes;
@@ -19,7 +19,8 @@ internal sealed class AuthTable : StateTable
     internal override TableView Freeze() => Current;
 
     /// <summary>
-    /// Changes the table, and raises its revision by one, or by as many as the change has taken account numbers.
+    /// Changes the table, and raises its revision. Account numbers are derived from the revision, so a change that
+    /// creates several accounts raises it by one for each.
     /// </summary>
     internal void Change(bool isEnabled, IReadOnlyList<AuthRecord> puts, IEnumerable<AuthRecordId> removals)
     {
@@ -31,7 +32,7 @@ internal sealed class AuthTable : StateTable
 
         foreach (AuthRecord record in puts)
         {
-            Count(record, 1);
+            AddToTotals(record, sign: 1);
             content = Remove(content, record.Id).Add(record.Id, record);
         }
 
@@ -42,23 +43,29 @@ internal sealed class AuthTable : StateTable
             steps++;
         }
 
-        Current = new AuthView(Current.Revision + steps, isEnabled, content, _sum);
+        Current = new AuthView(Current.Revision + steps, isEnabled, content, _hashSum);
     }
 
     /// <summary>Replaces the table's contents.</summary>
     internal void CopyFrom(AuthTable other)
     {
         Current = other.Current;
-        _sum = other._sum;
+        _hashSum = other._hashSum;
         _storedBytes = other._storedBytes;
     }
 
     internal override bool TryRestore(ReadOnlySpan<byte> record)
     {
+        // The first record holds the revision, which is then above 0.
         if (Current.Revision == 0)
         {
             AuthCodec head = new(record);
-            Current = new AuthView(head.ReadNumber(), head.ReadNumber() == 1, Current.Content, _sum);
+            Current = new AuthView(
+                revision: head.ReadNumber(),
+                isEnabled: head.ReadNumber() == 1,
+                Current.Content,
+                _hashSum
+            );
             return head.IsAtEnd && Current.Revision > 0;
         }
 
@@ -67,8 +74,8 @@ internal sealed class AuthTable : StateTable
             return false;
         }
 
-        Count(read, 1);
-        Current = new AuthView(Current.Revision, Current.IsEnabled, Current.Content.Add(read.Id, read), _sum);
+        AddToTotals(read, sign: 1);
+        Current = new AuthView(Current.Revision, Current.IsEnabled, Current.Content.Add(read.Id, read), _hashSum);
         return true;
     }
 
@@ -79,17 +86,17 @@ internal sealed class AuthTable : StateTable
     {
         if (content.TryGetValue(id, out AuthRecord? removed))
         {
-            Count(removed, -1);
+            AddToTotals(removed, sign: -1);
         }
 
         return content.Remove(id);
     }
 
-    private void Count(AuthRecord record, int sign)
+    private void AddToTotals(AuthRecord record, int sign)
     {
         byte[] bytes = record.ToRecord();
         UInt128 hash = Hash128.Of(bytes.AsSpan());
-        _sum = unchecked(sign > 0 ? _sum + hash : _sum - hash);
+        _hashSum = unchecked(sign > 0 ? _hashSum + hash : _hashSum - hash);
         _storedBytes += sign * (TableView.RecordHeaderBytes + bytes.Length);
     }
 }
@@ -111,6 +118,8 @@ public sealed class AuthView : TableView
     private readonly Lazy<ImmutableSortedDictionary<long, CachedAccount>> _byNumber;
     private readonly Lazy<ImmutableSortedDictionary<string, AuthAccount>> _bySecret;
     private readonly Lazy<ImmutableArray<AuthIssuer>> _issuers;
+
+    // The ids of all issuers' keys and rules.
     private readonly Lazy<ImmutableSortedSet<long>> _issuerIds;
 
     internal AuthView(

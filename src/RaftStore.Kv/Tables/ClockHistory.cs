@@ -3,8 +3,8 @@ using System.Collections.Immutable;
 namespace RaftStore.Kv.Tables;
 
 /// <summary>
-/// A run of revisions whose times come from one leader's clock, without a step. A record holds the four fields, each an
-/// i64.
+/// A run of revisions whose times come from one leader's clock, while that clock did not jump. A snapshot record holds
+/// the four fields, each an i64.
 /// </summary>
 /// <param name="IdleMs">
 /// -1 if the previous period has the same leader. Otherwise cluster time stood still for at least this long between the
@@ -19,17 +19,29 @@ internal readonly record struct ClockPeriod(long FirstRevision, long IdleMs, lon
     /// <summary>The time of day minus the cluster time.</summary>
     internal long OffsetMs => TimeMs - ClusterTimeMs;
 
-    internal static ClockPeriod? Read(ReadOnlySpan<byte> record) =>
-        record.Length == RecordBytes
-        && new ClockPeriod(record.FieldAt(0), record.FieldAt(1), record.FieldAt(2), record.FieldAt(3))
-            is {
+    internal static ClockPeriod? Read(ReadOnlySpan<byte> record)
+    {
+        if (record.Length != RecordBytes)
+        {
+            return null;
+        }
+
+        ClockPeriod period = new(
+            FirstRevision: record.FieldAt(0),
+            IdleMs: record.FieldAt(1),
+            ClusterTimeMs: record.FieldAt(2),
+            TimeMs: record.FieldAt(3)
+        );
+        bool isValid =
+            period is
+            {
                 FirstRevision: > 1,
                 IdleMs: >= -1 and <= Attribution.MaxTimeMs,
                 ClusterTimeMs: >= 0,
                 TimeMs: > 0 and <= Attribution.MaxTimeMs
-            } period
-            ? period
-            : null;
+            };
+        return isValid ? period : null;
+    }
 
     internal byte[] ToRecord() => Int64Fields.Encode(FirstRevision, IdleMs, ClusterTimeMs, TimeMs);
 }
@@ -41,18 +53,19 @@ internal readonly record struct ClockPeriod(long FirstRevision, long IdleMs, lon
 internal readonly record struct ClockBounds(long MinClusterMs, long MaxClusterMs, long MinRevision, long MaxRevision);
 
 /// <summary>
-/// The periods of the leaders' clocks, oldest first, and which of them are in doubt. Immutable and thread-safe.
+/// Maps a time of day to cluster time and revisions. Holds the periods of the leaders' clocks, oldest first. A period
+/// is <i>in doubt</i> if its clock disagrees with a later one. Immutable and thread-safe.
 /// </summary>
 /// <remarks>
-/// If all clocks are right, the offset from cluster time is constant within a term. It grows at an election, because
-/// cluster time stands still from the old leader's last entry until then. It grows at least by the idle time that the
-/// new leader saw. Any other change means that a clock was wrong. The newest period counts as right, so a clock that
-/// was wrong for a while casts no doubt on later times.
+/// The <i>offset</i> is the time of day minus the cluster time. If all clocks are right, it is constant within a term.
+/// It grows at an election, because cluster time stands still from the old leader's last entry until then. It grows at
+/// least by the idle time that the new leader saw. Any other change means that a clock was wrong. The newest period
+/// counts as right, so a clock that was wrong for a while casts no doubt on later times.
 /// </remarks>
 internal sealed class ClockHistory
 {
     /// <summary>
-    /// Only an election or a step of the clock, followed by a write, adds a period. Older revisions keep their times,
+    /// Only an election or a jump of the clock, followed by a write, adds a period. Older revisions keep their times,
     /// but cannot be found by them.
     /// </summary>
     internal const int MaxPeriods = 1024;
@@ -89,6 +102,7 @@ internal sealed class ClockHistory
     /// <summary>Appends a period. It replaces the last one if that has no revision.</summary>
     internal ClockHistory With(ClockPeriod period)
     {
+        // The index of the period to remove, or -1. A full history loses its oldest period.
         int removed = Periods.Length == MaxPeriods ? 0 : -1;
         if (Periods is [.., var last] && last.FirstRevision == period.FirstRevision)
         {
@@ -132,25 +146,23 @@ internal sealed class ClockHistory
     {
         if (Periods.IsEmpty)
         {
-            return new ClockBounds(long.MinValue, long.MaxValue, 1, long.MaxValue);
+            return new ClockBounds(long.MinValue, long.MaxValue, MinRevision: 1, MaxRevision: long.MaxValue);
         }
 
-        (int before, int after) = Around(timeMs);
+        (int before, int after) = TrustedPeriodsAround(timeMs);
         long lastRevision = after < 0 ? long.MaxValue : Periods[before + 1].FirstRevision - 1;
-        if (
-            before >= 0
-            && timeMs - Periods[before].OffsetMs is var clusterMs
-            && (after <= before + 1 || clusterMs < Periods[before + 1].ClusterTimeMs)
-        )
+        if (before >= 0)
         {
-            return new ClockBounds(
-                after < 0 ? EarliestIfBehind(timeMs, clusterMs, lastClusterMs) : clusterMs,
-                clusterMs,
-                1,
-                lastRevision
-            );
+            long clusterMs = timeMs - Periods[before].OffsetMs;
+            bool nextIsInDoubt = after > before + 1;
+            if (!nextIsInDoubt || clusterMs < Periods[before + 1].ClusterTimeMs)
+            {
+                long minClusterMs = after < 0 ? EarliestIfBehind(timeMs, clusterMs, lastClusterMs) : clusterMs;
+                return new ClockBounds(minClusterMs, clusterMs, MinRevision: 1, lastRevision);
+            }
         }
 
+        // The time lies among periods in doubt, or before the first period. Each of the clocks gives a candidate.
         long[] candidates = [.. Periods[Math.Max(before, 0)..(after + 1)].Select(period => timeMs - period.OffsetMs)];
         long maxRevision = Periods[after].FirstRevision - 1;
 
@@ -161,7 +173,12 @@ internal sealed class ClockHistory
 
         // Before the first period, no revision has a time.
         return before < 0 && candidates.Min() < Periods[0].ClusterTimeMs
-            ? new ClockBounds(long.MinValue, Math.Max(maxClusterMs, Periods[0].ClusterTimeMs), 1, maxRevision)
+            ? new ClockBounds(
+                long.MinValue,
+                Math.Max(maxClusterMs, Periods[0].ClusterTimeMs),
+                MinRevision: 1,
+                maxRevision
+            )
             : new ClockBounds(candidates.Min(), maxClusterMs, lastRevision, maxRevision);
     }
 
@@ -170,7 +187,7 @@ internal sealed class ClockHistory
     /// </summary>
     internal (long FromMs, long UntilMs) PeriodAt(long timeMs)
     {
-        (int before, int after) = Around(timeMs);
+        (int before, int after) = TrustedPeriodsAround(timeMs);
         return (
             before < 0 ? long.MinValue : Periods[before].ClusterTimeMs,
             after < 0 ? long.MaxValue : Periods[after].ClusterTimeMs
@@ -178,9 +195,10 @@ internal sealed class ClockHistory
     }
 
     /// <summary>
-    /// A time lies between the beginnings of two periods that are not in doubt. Returns their indexes, or -1.
+    /// Of the periods that are not in doubt, finds the last that began by a time of day, and the next. An index is -1
+    /// if there is no such period.
     /// </summary>
-    private (int Before, int After) Around(long timeMs)
+    private (int Before, int After) TrustedPeriodsAround(long timeMs)
     {
         int before = Periods.Length - 1;
         while (before >= 0 && (Doubts[before] || Periods[before].TimeMs > timeMs))
@@ -192,14 +210,18 @@ internal sealed class ClockHistory
     }
 
     /// <summary>
-    /// If the newest clock contradicts the one before it, and no earlier clock confirms it, it may be the one that is
-    /// behind. That matters for a time which the earlier clock has shown, or which the newest one has not reached.
+    /// Widens a bound in case the newest clock is wrong. If the newest clock contradicts the one before it, and no
+    /// earlier clock confirms it, it may be the one that is behind. That matters for a time which the earlier clock has
+    /// shown, or which the newest one has not reached.
     /// </summary>
     /// <param name="clusterMs">The cluster time of <paramref name="timeMs"/> by the newest clock.</param>
     /// <returns>The earliest cluster time that the time may mean.</returns>
     private long EarliestIfBehind(long timeMs, long clusterMs, long lastClusterMs)
     {
         int last = Periods.Length - 1;
+
+        // The witness is the latest earlier period that is not in doubt, or -1. It confirms the newest clock if that is
+        // less than half the error ahead of it.
         int witness = last == 0 ? -1 : Array.LastIndexOf(Doubts, false, last - 1);
         long earliestMs = clusterMs;
         for (int i = witness + 1; i < last; i++)
@@ -246,6 +268,10 @@ internal sealed class ClockHistory
         return clocks;
     }
 
+    /// <summary>
+    /// Compares each period, newest first, with the next one that is not in doubt. The offset must not fall, and may
+    /// grow only across an election.
+    /// </summary>
     private bool[] FindDoubts()
     {
         bool[] doubts = new bool[Periods.Length];

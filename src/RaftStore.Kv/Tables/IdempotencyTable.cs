@@ -7,6 +7,10 @@ namespace RaftStore.Kv.Tables;
 /// The results of commands that had an idempotency key. Results are never evicted early. When the table is full, new
 /// idempotency keys are rejected.
 /// </summary>
+/// <remarks>
+/// A <i>session</i> is a lease under which a client numbers its idempotency keys (<see cref="SessionKey"/>). A
+/// session's key is <i>settled</i> once the client has acknowledged its result, or the result has expired.
+/// </remarks>
 /// <param name="leases">
 /// Tracks each session's settled idempotency keys: the keys whose results may be discarded.
 /// </param>
@@ -35,13 +39,15 @@ internal sealed class IdempotencyTable(LeaseTable leases) : StateTable
     /// </summary>
     private const int SettledAtOnce = 1000;
 
-    private readonly SortedDictionary<IdempotencyKey, long> _byKey = [];
+    private readonly SortedDictionary<IdempotencyKey, long> _indexByKey = [];
     private readonly SortedDictionary<long, (int Count, long Bytes)> _usageByAccount = [];
+
+    // By log index, and so oldest first.
     private ImmutableSortedDictionary<long, IdempotencyRecord> _results = ImmutableSortedDictionary<
         long,
         IdempotencyRecord
     >.Empty;
-    private UInt128 _sum;
+    private UInt128 _hashSum;
     private long _storedBytes;
     private IdempotencyView? _view;
 
@@ -61,15 +67,16 @@ internal sealed class IdempotencyTable(LeaseTable leases) : StateTable
     /// </param>
     internal bool IsFullFor(long account, long quotaBytes)
     {
-        long maxBytes = Math.Clamp(quotaBytes / 16, 1 << 20, MaxBytes);
-        long maxCount = Math.Min(Math.Max(quotaBytes / 16, 1 << 20) / ObjectBytes, MaxCount);
+        long allowedBytes = Math.Max(quotaBytes / 16, 1 << 20);
+        long maxBytes = Math.Min(allowedBytes, MaxBytes);
+        long maxCount = Math.Min(allowedBytes / ObjectBytes, MaxCount);
         (int count, long bytes) = _usageByAccount.GetValueOrDefault(account);
         return account == 0
             ? _results.Count >= maxCount || _storedBytes >= maxBytes
             : count >= Math.Max(1, ShareOf(maxCount, _results.Count)) || bytes >= ShareOf(maxBytes, _storedBytes);
     }
 
-    internal override TableView Freeze() => _view ??= new IdempotencyView(_results, _sum);
+    internal override TableView Freeze() => _view ??= new IdempotencyView(_results, _hashSum);
 
     /// <summary>Cluster time of the oldest result; <see cref="long.MaxValue"/> if there is none.</summary>
     internal long OldestMs => _results.IsEmpty ? long.MaxValue : _results.First().Value.TimeMs;
@@ -78,7 +85,7 @@ internal sealed class IdempotencyTable(LeaseTable leases) : StateTable
     /// <param name="afterMs">Results from this cluster time or earlier have expired.</param>
     internal IdempotencyRecord? Find(IdempotencyKey key, long afterMs)
     {
-        if (!_byKey.TryGetValue(key, out long index) || _results[index] is not { } result)
+        if (!_indexByKey.TryGetValue(key, out long index) || _results[index] is not { } result)
         {
             return null;
         }
@@ -94,9 +101,9 @@ internal sealed class IdempotencyTable(LeaseTable leases) : StateTable
 
     internal void Add(IdempotencyRecord result)
     {
-        _byKey.Add(result.Key, result.Index);
+        _indexByKey.Add(result.Key, result.Index);
         _results = _results.Add(result.Index, result);
-        Count(result, 1);
+        AddToTotals(result, sign: 1);
     }
 
     /// <summary>Evicts results up to this cluster time, oldest first.</summary>
@@ -115,7 +122,7 @@ internal sealed class IdempotencyTable(LeaseTable leases) : StateTable
         for (long sequence = upTo; sequence > Math.Max(session.SettledUpTo, upTo - SettledAtOnce); sequence--)
         {
             if (
-                _byKey.TryGetValue(
+                _indexByKey.TryGetValue(
                     new IdempotencyKey(account, new SessionKey(session.Id, sequence).ToString()),
                     out long index
                 )
@@ -130,7 +137,7 @@ internal sealed class IdempotencyTable(LeaseTable leases) : StateTable
     {
         if (
             IdempotencyRecord.Read(record) is not { } result
-            || _byKey.ContainsKey(result.Key)
+            || _indexByKey.ContainsKey(result.Key)
             || _results.ContainsKey(result.Index)
         )
         {
@@ -161,15 +168,15 @@ internal sealed class IdempotencyTable(LeaseTable leases) : StateTable
             leases.Settle(key.Session, key.Sequence);
         }
 
-        _byKey.Remove(result.Key);
+        _indexByKey.Remove(result.Key);
         _results = _results.Remove(result.Index);
-        Count(result, -1);
+        AddToTotals(result, sign: -1);
     }
 
-    private void Count(IdempotencyRecord result, int sign)
+    private void AddToTotals(IdempotencyRecord result, int sign)
     {
         UInt128 hash = Hash128.Of(result.Record);
-        _sum = unchecked(sign > 0 ? _sum + hash : _sum - hash);
+        _hashSum = unchecked(sign > 0 ? _hashSum + hash : _hashSum - hash);
         long addedBytes = sign * (TableView.RecordHeaderBytes + result.Record.Length);
         _storedBytes += addedBytes;
         _view = null;
@@ -228,6 +235,7 @@ internal readonly record struct IdempotencyKey(long Account, string Text) : ICom
 /// </remarks>
 internal sealed class IdempotencyRecord
 {
+    private const int KeyLengthAt = 32;
     private const int HeaderBytes = 33;
 
     internal IdempotencyRecord(IdempotencyKey key, UInt128 digest, long index, long timeMs, in KvResult result)
@@ -237,7 +245,7 @@ internal sealed class IdempotencyRecord
         Record = new byte[HeaderBytes + stored.Length + result.EncodedBytes];
         BinaryPrimitives.WriteUInt128LittleEndian(Record, digest);
         Record.AsSpan(16).WriteFields(index, timeMs);
-        Record[32] = (byte)stored.Length;
+        Record[KeyLengthAt] = (byte)stored.Length;
         Encoding.ASCII.GetBytes(stored, Record.AsSpan(HeaderBytes));
         result.Write(EncodedResult);
     }
@@ -262,7 +270,7 @@ internal sealed class IdempotencyRecord
     /// <summary>The cluster time of the entry that produced the result.</summary>
     internal long TimeMs => Record.FieldAt(3);
 
-    private Span<byte> EncodedResult => Record.AsSpan(HeaderBytes + Record[32]);
+    private Span<byte> EncodedResult => Record.AsSpan(HeaderBytes + Record[KeyLengthAt]);
 
     /// <summary>The result, as the first caller got it.</summary>
     internal KvResult ToResult()
@@ -276,8 +284,9 @@ internal sealed class IdempotencyRecord
     {
         if (
             record.Length < HeaderBytes
-            || record.Length - HeaderBytes < record[32]
-            || IdempotencyKey.Parse(Encoding.Latin1.GetString(record.Slice(HeaderBytes, record[32]))) is not { } key
+            || record.Length - HeaderBytes < record[KeyLengthAt]
+            || IdempotencyKey.Parse(Encoding.Latin1.GetString(record.Slice(HeaderBytes, record[KeyLengthAt])))
+                is not { } key
         )
         {
             return null;

@@ -39,8 +39,8 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsSingleK
     public long Owner { get; init; }
 
     /// <summary>
-    /// True if the lease was opened as a session. Unlike an ordinary lease without keys, a session cannot be revoked by
-    /// other users.
+    /// True if the lease was opened as a session: a lease under which a client numbers its writes, so that each is
+    /// executed at most once. Unlike an ordinary lease without keys, a session cannot be revoked by other users.
     /// </summary>
     public bool IsSession { get; init; }
 
@@ -57,8 +57,8 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsSingleK
     public bool IsRenewable => LockOwner is null || HasClaim;
 
     /// <summary>
-    /// If a lock request created the lease, the token of that request's claim; otherwise 0. The lease may get other
-    /// claims, which are not the owner's.
+    /// If a lock request created the lease, the fencing token of that request's claim (<see cref="Locks.LockClaim"/>);
+    /// otherwise 0. The lease may get other claims, which are not the owner's.
     /// </summary>
     internal long LockToken { get; init; }
 

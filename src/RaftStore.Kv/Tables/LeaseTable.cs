@@ -11,20 +11,36 @@ namespace RaftStore.Kv.Tables;
 /// <remarks>A lease expires once its TTL has passed since its last renewal. Clients cannot renew while there is no
 /// leader, so each new leader extends all leases. The table records when the leases were extended, and no lease expires
 /// for a grace period after that time (<see cref="LeaseExtension"/>).
-/// <para>Extending the leases does not update the expiry queue. The expiry time recorded in the queue can be earlier
-/// than a lease's real expiry time, but never later. When a lease with an outdated expiry time reaches the head of the
-/// queue, the lease is requeued with its real expiry time. A lease expires only when it is at the head of the queue
-/// with its real expiry time, so no other lease can be due earlier. All nodes expire leases in the same order, even if
-/// their expiry queues differ.</para></remarks>
+/// <para>
+/// Extending the leases does not update the expiry queue. The expiry time recorded in the queue can be earlier than a
+/// lease's real expiry time, but never later. When a lease with an outdated expiry time reaches the head of the queue,
+/// the lease is requeued with its real expiry time. A lease expires only when it is at the head of the queue with its
+/// real expiry time, so no other lease can be due earlier. All nodes expire leases in the same order, even if their
+/// expiry queues differ.
+/// </para>
+/// <para>
+/// A lease is <i>renewed in memory</i> if the leader renews it without log entries. It then waits at the end of
+/// the queue, with the time <see cref="long.MaxValue"/>. A <i>session</i> is a lease under which a client numbers its
+/// writes; see <see cref="KvLease.IsSession"/>.
+/// </para>
+/// </remarks>
 internal sealed class LeaseTable : StateTable
 {
-    private readonly SortedSet<(long QueuedExpiryMs, long Id)> _order = [];
+    private const long OverheadBytes = 128;
+
+    private readonly SortedSet<(long QueuedExpiryMs, long Id)> _expiryQueue = [];
     private ImmutableSortedDictionary<long, KvLease> _leases = ImmutableSortedDictionary<long, KvLease>.Empty;
-    private readonly SortedDictionary<long, int> _countOf = [];
-    private UInt128 _sum;
-    private LeaseExtension _leader;
+    private readonly SortedDictionary<long, int> _countByOwner = [];
+    private UInt128 _hashSum;
+    private LeaseExtension _extension;
+
+    // The result of Freeze; null after a change.
     private LeasesView? _view;
+
+    // The id of the last lease that was read from a snapshot.
     private long? _lastRestored;
+
+    // The sum of the leases' VariableBytes.
     private long _variableBytes;
 
     /// <inheritdoc/>
@@ -34,7 +50,7 @@ internal sealed class LeaseTable : StateTable
     /// The extra bytes that count towards the quota: the leases' copies of their keys, their lock owners, and an
     /// overhead per lease.
     /// </summary>
-    internal long ExtraBytes => _variableBytes + (_leases.Count * 128L);
+    internal long ExtraBytes => _variableBytes + (_leases.Count * OverheadBytes);
 
     internal int Count => _leases.Count;
 
@@ -42,10 +58,10 @@ internal sealed class LeaseTable : StateTable
     /// The earliest cluster time at which a lease may end; <see cref="long.MaxValue"/> if all leases are renewed in
     /// memory.
     /// </summary>
-    internal long FirstEndMs => _order.Count == 0 ? long.MaxValue : _order.Min.QueuedExpiryMs;
+    internal long FirstEndMs => _expiryQueue.Count == 0 ? long.MaxValue : _expiryQueue.Min.QueuedExpiryMs;
 
     /// <summary>The Raft term in which a new leader last extended all leases; 0 if that has never happened.</summary>
-    internal long Term => _leader.Term;
+    internal long Term => _extension.Term;
 
     /// <summary>How many grants and renewals this table has seen. This counter is not replicated.</summary>
     internal long Starts { get; private set; }
@@ -54,16 +70,18 @@ internal sealed class LeaseTable : StateTable
     internal Action<KvLease, bool>? Observer { get; set; }
 
     internal override TableView Freeze() =>
-        _view ??= new LeasesView(_leases, _leader, _sum) { MemoryBytes = StoredBytes + _variableBytes };
+        _view ??= new LeasesView(_leases, _extension, _hashSum) { MemoryBytes = StoredBytes + _variableBytes };
 
     /// <summary>The lease with that id; null if there is none.</summary>
     internal KvLease? Find(long id) => _leases.GetValueOrDefault(id);
 
-    /// <summary>True if an account may create the given number of additional leases.</summary>
+    /// <summary>
+    /// True if an account may create the given number of additional leases. A limit of 0 means no limit.
+    /// </summary>
     internal bool Allow(KvLimits limits, long account, int more = 1) =>
         limits.MaxClientLeases == 0
         || more == 0
-        || _countOf.GetValueOrDefault(account) + more <= limits.MaxClientLeases;
+        || _countByOwner.GetValueOrDefault(account) + more <= limits.MaxClientLeases;
 
     /// <summary>The first unused id at or above the given id.</summary>
     internal long FreeIdFrom(long id)
@@ -82,8 +100,8 @@ internal sealed class LeaseTable : StateTable
         KvInvariant.Check(!_leases.ContainsKey(lease.Id), "a lease was granted twice");
         Starts++;
         Put(Enqueue(lease));
-        _countOf[lease.Owner] = _countOf.GetValueOrDefault(lease.Owner) + 1;
-        _sum = unchecked(_sum + LeasesView.HashOf(lease));
+        _countByOwner[lease.Owner] = _countByOwner.GetValueOrDefault(lease.Owner) + 1;
+        _hashSum = unchecked(_hashSum + LeasesView.HashOf(lease));
     }
 
     /// <summary>Restarts a lease's time to live at the given cluster time.</summary>
@@ -101,7 +119,7 @@ internal sealed class LeaseTable : StateTable
 
     /// <inheritdoc cref="Store.KvStore.FindLeasesInMemory"/>
     internal IEnumerable<long> FindInMemory(long fromId) =>
-        _order.GetViewBetween((long.MaxValue, fromId), (long.MaxValue, long.MaxValue)).Select(it => it.Id);
+        _expiryQueue.GetViewBetween((long.MaxValue, fromId), (long.MaxValue, long.MaxValue)).Select(it => it.Id);
 
     /// <summary>
     /// Records that a session's results may be discarded, up to a sequence number. Does nothing if the session has
@@ -114,7 +132,7 @@ internal sealed class LeaseTable : StateTable
         if (Find(id) is { } lease && lease.SettledUpTo < sequence)
         {
             KvLease settled = lease with { SettledUpTo = sequence };
-            _sum = unchecked(_sum - LeasesView.HashOf(lease) + LeasesView.HashOf(settled));
+            _hashSum = unchecked(_hashSum - LeasesView.HashOf(lease) + LeasesView.HashOf(settled));
             Put(settled);
         }
     }
@@ -122,7 +140,7 @@ internal sealed class LeaseTable : StateTable
     /// <summary>Extends all leases, for the leader of a new term.</summary>
     internal void ExtendAll(LeaseExtension leader)
     {
-        _leader = leader;
+        _extension = leader;
         _view = null;
     }
 
@@ -132,15 +150,16 @@ internal sealed class LeaseTable : StateTable
     /// </summary>
     internal void Remove(KvLease lease)
     {
-        _order.Remove((lease.QueuedExpiryMs, lease.Id));
+        _expiryQueue.Remove((lease.QueuedExpiryMs, lease.Id));
         _variableBytes -= _leases[lease.Id].VariableBytes;
         _leases = _leases.Remove(lease.Id);
-        if (--_countOf[lease.Owner] == 0)
+        _countByOwner[lease.Owner]--;
+        if (_countByOwner[lease.Owner] == 0)
         {
-            _countOf.Remove(lease.Owner);
+            _countByOwner.Remove(lease.Owner);
         }
 
-        _sum = unchecked(_sum - LeasesView.HashOf(lease));
+        _hashSum = unchecked(_hashSum - LeasesView.HashOf(lease));
         _view = null;
         if (lease.IsRenewedInMemory)
         {
@@ -151,7 +170,7 @@ internal sealed class LeaseTable : StateTable
     /// <inheritdoc cref="Store.KvStore.FindExpiryCutoff"/>
     internal long FindCutoff(long nowMs, long maxLeases, Func<KvLease, bool> mayEnd)
     {
-        foreach ((long endMs, long id) in _order)
+        foreach ((long endMs, long id) in _expiryQueue)
         {
             if (endMs > nowMs)
             {
@@ -183,14 +202,14 @@ internal sealed class LeaseTable : StateTable
             return false;
         }
 
-        KvLease first = _leases[_order.Min.Id];
-        if (first.QueuedExpiryMs == _leader.EndOf(first))
+        KvLease first = _leases[_expiryQueue.Min.Id];
+        if (first.QueuedExpiryMs == _extension.EndOf(first))
         {
             ended = first;
             return true;
         }
 
-        _order.Remove((first.QueuedExpiryMs, first.Id));
+        _expiryQueue.Remove((first.QueuedExpiryMs, first.Id));
         Put(Enqueue(first));
         return true;
     }
@@ -230,7 +249,7 @@ internal sealed class LeaseTable : StateTable
         return true;
     }
 
-    /// <summary>Records that a claim was added or removed.</summary>
+    /// <summary>Records that a claim on a lock (<see cref="LockClaim"/>) was added or removed.</summary>
     /// <returns>The claim's owner; null unless its lease was granted for it.</returns>
     internal string? NoteClaim(long id, long token, bool exists)
     {
@@ -247,10 +266,15 @@ internal sealed class LeaseTable : StateTable
     {
         // The first record, if present, says when a new leader last extended all leases. The remaining records are
         // leases, ordered by id.
-        if (
-            !LeasesView.TryRead(record, out LeaseExtension leader, out KvLease? lease)
-            || (lease is null ? Term > 0 || Count > 0 : lease.Id <= _lastRestored)
-        )
+        if (!LeasesView.TryRead(record, out LeaseExtension leader, out KvLease? lease))
+        {
+            return false;
+        }
+
+        bool isInOrder = lease is null
+            ? Term <= 0 && Count == 0
+            : _lastRestored is null || lease.Id > _lastRestored.Value;
+        if (!isInOrder)
         {
             return false;
         }
@@ -258,7 +282,7 @@ internal sealed class LeaseTable : StateTable
         _lastRestored = lease?.Id;
         if (lease is null)
         {
-            _leader = leader;
+            _extension = leader;
             _view = null;
         }
         else
@@ -285,8 +309,8 @@ internal sealed class LeaseTable : StateTable
             TtlMs = ttlMs,
             IsRenewedInMemory = isRenewedInMemory,
         };
-        _order.Remove((lease.QueuedExpiryMs, lease.Id));
-        _sum = unchecked(_sum - LeasesView.HashOf(lease) + LeasesView.HashOf(renewed));
+        _expiryQueue.Remove((lease.QueuedExpiryMs, lease.Id));
+        _hashSum = unchecked(_hashSum - LeasesView.HashOf(lease) + LeasesView.HashOf(renewed));
         Put(Enqueue(renewed));
         if (isRenewedInMemory || lease.IsRenewedInMemory)
         {
@@ -296,8 +320,8 @@ internal sealed class LeaseTable : StateTable
 
     private KvLease Enqueue(KvLease lease)
     {
-        KvLease queued = lease with { QueuedExpiryMs = _leader.EndOf(lease) };
-        _order.Add((queued.QueuedExpiryMs, queued.Id));
+        KvLease queued = lease with { QueuedExpiryMs = _extension.EndOf(lease) };
+        _expiryQueue.Add((queued.QueuedExpiryMs, queued.Id));
         return queued;
     }
 
@@ -327,16 +351,18 @@ internal sealed class LeaseTable : StateTable
 public sealed class LeasesView : TableView
 {
     private const int RecordBytes = 56;
+    private const long SingleKeyKind = 1;
+    private const long SessionKind = 2;
     private const uint InMemoryFlag = 4;
     private const uint LockOwnerFlag = 8;
 
     private readonly ImmutableSortedDictionary<long, KvLease> _leases;
-    private readonly LeaseExtension _leader;
+    private readonly LeaseExtension _extension;
 
     internal LeasesView(ImmutableSortedDictionary<long, KvLease> leases, LeaseExtension leader, UInt128 sum)
     {
         _leases = leases;
-        _leader = leader;
+        _extension = leader;
         Hash = unchecked(sum + Hash128.Of([(ulong)leader.Term, (ulong)leader.RenewedMs]));
     }
 
@@ -359,20 +385,20 @@ public sealed class LeasesView : TableView
 
     internal override UInt128 Hash { get; }
 
-    internal override long Count => _leases.Count + (_leader.Term > 0 ? 1 : 0);
+    internal override long Count => _leases.Count + (_extension.Term > 0 ? 1 : 0);
 
     /// <summary>The lease with that id; null if there is none.</summary>
     public KvLease? Find(long id) => _leases.GetValueOrDefault(id);
 
     /// <inheritdoc cref="LeaseExtension.EndOf"/>
-    public long EndOf(KvLease lease) => _leader.EndOf(lease);
+    public long EndOf(KvLease lease) => _extension.EndOf(lease);
 
     internal override IEnumerable<ReadOnlyMemory<byte>> Records()
     {
         byte[] record = new byte[RecordBytes];
-        if (_leader.Term > 0)
+        if (_extension.Term > 0)
         {
-            record.WriteFields(0, _leader.Term, _leader.RenewedMs);
+            record.WriteFields(0, _extension.Term, _extension.RenewedMs);
             yield return record;
         }
 
@@ -425,7 +451,7 @@ public sealed class LeasesView : TableView
         }
 
         long id = record.FieldAt(0);
-        long number = record.FieldAt(1);
+        long termOrTtlMs = record.FieldAt(1);
         long renewedMs = record.FieldAt(2);
         long kind = record.FieldAt(3);
         long settledUpTo = record.FieldAt(4);
@@ -444,22 +470,26 @@ public sealed class LeasesView : TableView
 
         if (id == 0)
         {
-            leader = new LeaseExtension(number, renewedMs);
-            return number > 0 && renewedMs >= 0 && kind == 0 && settledUpTo == 0 && owner == 0;
+            leader = new LeaseExtension(termOrTtlMs, renewedMs);
+            return termOrTtlMs > 0 && renewedMs >= 0 && kind == 0 && settledUpTo == 0 && owner == 0;
         }
 
         bool isInMemory = (kind & InMemoryFlag) != 0;
         kind &= ~(long)(InMemoryFlag | LockOwnerFlag);
-        lease = new KvLease(id, number, renewedMs, kind == 1)
+        lease = new KvLease(id, termOrTtlMs, renewedMs, kind == SingleKeyKind)
         {
-            IsSession = kind == 2,
+            IsSession = kind == SessionKind,
             IsRenewedInMemory = isInMemory,
             SettledUpTo = settledUpTo,
             Owner = owner,
             LockToken = lockToken,
             LockOwner = hasLockOwner ? Encoding.UTF8.GetString(lockOwner) : null,
         };
-        return KvLease.IsTtl(number) && renewedMs >= 0 && kind is >= 0 and <= 2 && settledUpTo >= 0 && owner >= 0;
+        return KvLease.IsTtl(termOrTtlMs)
+            && renewedMs >= 0
+            && kind is >= 0 and <= SessionKind
+            && settledUpTo >= 0
+            && owner >= 0;
     }
 
     private static uint FlagsOf(KvLease lease)

@@ -26,7 +26,7 @@ internal sealed class LoginTable : StateTable
     /// <summary>The number of logins that every user may have, even in a full store.</summary>
     internal const int GuaranteedCount = 1000;
 
-    private readonly SortedSet<(long ExpiresMs, UInt128 Hash)> _order = [];
+    private readonly SortedSet<(long ExpiresMs, UInt128 Hash)> _expiryQueue = [];
 
     // Each user's logins, in the order of their eviction.
     private readonly SortedDictionary<long, SortedSet<(long UsedIndex, long ExpiresMs, UInt128 Hash)>> _byAccount = [];
@@ -34,14 +34,14 @@ internal sealed class LoginTable : StateTable
         UInt128,
         LoginSession
     >.Empty;
-    private UInt128 _sum;
+    private UInt128 _hashSum;
     private LoginEvictions _evictions;
     private LoginsView? _view;
 
     /// <inheritdoc/>
     internal override long StoredBytes => (long)_logins.Count * LoginsView.StoredBytesEach;
 
-    internal override TableView Freeze() => _view ??= new LoginsView(_logins, _sum, _evictions);
+    internal override TableView Freeze() => _view ??= new LoginsView(_logins, _hashSum, _evictions);
 
     /// <summary>When a login expires, in milliseconds since 1970; 0 if there is no such login.</summary>
     internal long ExpiryOf(UInt128 hash) => _logins.GetValueOrDefault(hash).ExpiresMs;
@@ -51,10 +51,10 @@ internal sealed class LoginTable : StateTable
     /// <summary>Ends all logins.</summary>
     internal void Clear()
     {
-        _order.Clear();
+        _expiryQueue.Clear();
         _byAccount.Clear();
         _logins = _logins.Clear();
-        _sum = UInt128.Zero;
+        _hashSum = UInt128.Zero;
         _view = null;
     }
 
@@ -63,9 +63,9 @@ internal sealed class LoginTable : StateTable
     /// <param name="maxCount">Maximum number of logins to remove.</param>
     internal void RemoveExpired(long nowMs, int maxCount)
     {
-        while (maxCount-- > 0 && _order.Count > 0 && _order.Min.ExpiresMs <= nowMs)
+        while (maxCount-- > 0 && _expiryQueue.Count > 0 && _expiryQueue.Min.ExpiresMs <= nowMs)
         {
-            Remove(_order.Min.Hash);
+            Remove(_expiryQueue.Min.Hash);
         }
     }
 
@@ -81,13 +81,14 @@ internal sealed class LoginTable : StateTable
     {
         if (!_byAccount.TryGetValue(login.Account, out var own))
         {
-            _byAccount.Add(login.Account, own = []);
+            own = [];
+            _byAccount.Add(login.Account, own);
         }
 
         own.Add((login.UsedIndex, login.ExpiresMs, login.Hash));
         _logins = _logins.Add(login.Hash, login);
-        _order.Add((login.ExpiresMs, login.Hash));
-        _sum = unchecked(_sum + LoginsView.HashOf(login));
+        _expiryQueue.Add((login.ExpiresMs, login.Hash));
+        _hashSum = unchecked(_hashSum + LoginsView.HashOf(login));
         _view = null;
     }
 
@@ -101,14 +102,14 @@ internal sealed class LoginTable : StateTable
         }
 
         _logins = _logins.Remove(hash);
-        _order.Remove((login.ExpiresMs, hash));
+        _expiryQueue.Remove((login.ExpiresMs, hash));
         _byAccount[login.Account].Remove((login.UsedIndex, login.ExpiresMs, hash));
         if (CountOf(login.Account) == 0)
         {
             _byAccount.Remove(login.Account);
         }
 
-        _sum = unchecked(_sum - LoginsView.HashOf(login));
+        _hashSum = unchecked(_hashSum - LoginsView.HashOf(login));
         _view = null;
         return login.Account;
     }

@@ -9,7 +9,7 @@ namespace RaftStore.Kv.Tables;
 /// </summary>
 internal sealed class PackedKeySet : IReadOnlyCollection<byte[]>
 {
-    internal static readonly PackedKeySet Empty = new([], 0, 0);
+    internal static readonly PackedKeySet Empty = new([], count: 0, bytes: 0);
 
     /// <summary>A page with more bytes than this is split, if it has several keys.</summary>
     private const int PageBytes = 1024;
@@ -74,10 +74,12 @@ internal sealed class PackedKeySet : IReadOnlyCollection<byte[]>
 
         (int number, byte[] page, int offset) = Find(added);
         page = [.. page.AsSpan(0, offset), .. added, .. page.AsSpan(offset)];
-        int half = After(page, 0);
-        while (half < page.Length / 2 && After(page, half) < page.Length)
+
+        // Where to split: the first key boundary from the middle on, with at least one key on each side.
+        int half = NextOffset(page, 0);
+        while (half < page.Length / 2 && NextOffset(page, half) < page.Length)
         {
-            half = After(page, half);
+            half = NextOffset(page, half);
         }
 
         ImmutableList<byte[]> pages =
@@ -98,7 +100,7 @@ internal sealed class PackedKeySet : IReadOnlyCollection<byte[]>
             offset < page.Length && KeyAt(page, offset).SequenceEqual(key),
             "a lease lacks one of its keys"
         );
-        byte[] rest = [.. page.AsSpan(0, offset), .. page.AsSpan(After(page, offset))];
+        byte[] rest = [.. page.AsSpan(0, offset), .. page.AsSpan(NextOffset(page, offset))];
         ImmutableList<byte[]> pages = WithShrunkPage(number, rest);
         return new PackedKeySet(pages, Count - 1, Bytes - sizeof(int) - key.Length) { _within = _within };
     }
@@ -116,14 +118,14 @@ internal sealed class PackedKeySet : IReadOnlyCollection<byte[]>
     }
 
     private static ReadOnlySpan<byte> KeyAt(byte[] page, int offset) =>
-        page.AsSpan((offset + sizeof(int))..After(page, offset));
+        page.AsSpan((offset + sizeof(int))..NextOffset(page, offset));
 
-    private static int After(byte[] page, int offset) =>
+    private static int NextOffset(byte[] page, int offset) =>
         offset + sizeof(int) + BinaryPrimitives.ReadInt32LittleEndian(page.AsSpan(offset));
 
     private static IEnumerable<byte[]> KeysOf(byte[] page)
     {
-        for (int offset = 0; offset < page.Length; offset = After(page, offset))
+        for (int offset = 0; offset < page.Length; offset = NextOffset(page, offset))
         {
             yield return KeyAt(page, offset).ToArray();
         }
@@ -166,7 +168,7 @@ internal sealed class PackedKeySet : IReadOnlyCollection<byte[]>
         int offset = 0;
         while (offset < page.Length && KeyAt(page, offset).SequenceCompareTo(KeyAt(packed, 0)) < 0)
         {
-            offset = After(page, offset);
+            offset = NextOffset(page, offset);
         }
 
         return (number, page, offset);

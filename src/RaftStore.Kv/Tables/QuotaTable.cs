@@ -30,6 +30,8 @@ internal sealed class QuotaTable : StateTable
     );
 
     private readonly List<QuotaUsageMeter> _meters = [];
+
+    // The meters that have changed since the last Freeze.
     private readonly List<QuotaUsageMeter> _changed = [];
     private QuotasView _view = new([], 0);
     private long _storedBytes;
@@ -94,6 +96,7 @@ internal sealed class QuotaTable : StateTable
     /// </summary>
     internal void Set(PrefixQuota quota)
     {
+        // Bring the view up to date first, because it is edited below.
         Freeze();
         ImmutableList<PrefixQuota> all = _view.Items;
         UInt128 hash = _view.Hash;
@@ -152,6 +155,7 @@ internal sealed class QuotaTable : StateTable
 
     internal override bool TryRestore(ReadOnlySpan<byte> record)
     {
+        // The records are sorted, so each prefix must be new and belong at the end: Search must return ~Count.
         if (
             PrefixQuota.Read(ref record) is not { } quota
             || !record.IsEmpty

@@ -28,6 +28,8 @@ internal sealed class SettingsTable : StateTable
     internal override bool TryRestore(ReadOnlySpan<byte> record)
     {
         int id = record.Length == SettingsView.RecordBytes ? BinaryPrimitives.ReadInt32LittleEndian(record) : 0;
+
+        // The ids must rise. Only those above AlwaysStored may be missing.
         bool isNext = id == _restored + 1 || (id > _restored && _restored >= SettingsView.AlwaysStored);
         if (!isNext || KvSetting.Find(id) is not { } setting)
         {

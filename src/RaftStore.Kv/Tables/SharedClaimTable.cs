@@ -4,9 +4,9 @@ using RaftStore.Kv.Locks;
 namespace RaftStore.Kv.Tables;
 
 /// <summary>
-/// The claims that several lock requests share, each with the log index of the last of them. Only that request may
-/// withdraw the claim (ADR 48). The claim's key cannot hold this fact, because a repeated request must not make a
-/// revision.
+/// The claims (places in a lock's queue) that several lock requests share, each with the log index of the last of them.
+/// Only that request may withdraw the claim (ADR 48). The claim's key cannot hold this fact, because a repeated request
+/// must not make a revision.
 /// </summary>
 internal sealed class SharedClaimTable : StateTable
 {

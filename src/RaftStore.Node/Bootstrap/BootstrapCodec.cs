@@ -85,11 +85,15 @@ public static class BootstrapCodec
     {
         BootstrapStatus status = TryDecode(bytes, out string? error)
             ?? throw new HandshakeException($"{sender} sent a malformed bootstrap message: {error}");
-        return status.From == sender
-            ? status
-            : throw new HandshakeException($"{sender} sent a bootstrap message in the name of {status.From}");
+        if (status.From != sender)
+        {
+            throw new HandshakeException($"{sender} sent a bootstrap message in the name of {status.From}");
+        }
+
+        return status;
     }
 
+    /// <returns>The error, or null.</returns>
     private static string? Check(BootstrapMessage message)
     {
         if (!IsName(message.From) || !IsName(message.To))

@@ -54,10 +54,13 @@ public sealed class BootstrapProtocol
     private readonly string _name;
     private readonly Configuration _initialMembers;
     private readonly Func<ulong> _random;
+
+    // A random number for this start of the process.
     private readonly ulong _incarnation;
     private readonly ImmutableArray<BootstrapPeer> _others;
     private readonly Member _coordinator;
 
+    // The identity that is durable, and the one that the caller has been asked to write.
     private NodeIdentity? _identity;
     private NodeIdentity? _writing;
     private long _sequence;
@@ -213,6 +216,7 @@ public sealed class BootstrapProtocol
             ? _identity.Cluster
             : ClusterId.None;
 
+    /// <summary>Step 4. Returns the identity to write, or null.</summary>
     private NodeIdentity? JoinFormed()
     {
         if (_identity is null)
@@ -231,6 +235,7 @@ public sealed class BootstrapProtocol
         return null;
     }
 
+    /// <summary>Steps 1 and 3. Returns the identity to write, or null.</summary>
     private NodeIdentity? Coordinate()
     {
         if (!_others.All(other => IsMet(other) && HasMetEverybody(other.Verified!)))
@@ -252,6 +257,7 @@ public sealed class BootstrapProtocol
             : null;
     }
 
+    /// <summary>Step 2. Returns the identity to write, or null.</summary>
     private NodeIdentity? FollowCoordinator()
     {
         BootstrapPeer coordinator = Find(_coordinator.Name)!;
@@ -284,6 +290,7 @@ public sealed class BootstrapProtocol
     private NodeIdentity MakeForming(ClusterId cluster) =>
         new(cluster, _initialMembers.FindByName(_name)!.Id, _name, BootstrapPhase.Forming, _initialMembers);
 
+    /// <summary>True if the peer has sent a verified status with the same member list, and is not formed.</summary>
     private bool IsMet(BootstrapPeer other) =>
         other.Verified is { IsFormed: false } status && InitialCluster.AreEqual(status.InitialMembers, _initialMembers);
 

@@ -18,6 +18,8 @@ public sealed class BootstrapState
     private NodeIdentity? _identity;
     private bool _joins;
     private ulong _instance;
+
+    // The response to every probe once this node is a member.
     private PeerInfo? _member;
 
     /// <summary>Initializes the state from the identity on disk.</summary>

@@ -49,7 +49,11 @@ public sealed class PeerDiscovery(string name, string peerAddress, ulong incarna
     private readonly SortedDictionary<string, DiscoveredPeer> _known = new(StringComparer.Ordinal);
     private Configuration? _choice;
     private bool _isFirm;
+
+    // True once the choice is on disk, so that it can no longer be withdrawn.
     private bool _isPinned;
+
+    // True once this node has decided to join a formed cluster.
     private bool _joins;
     private int _dissentingRounds;
 
@@ -130,12 +134,12 @@ public sealed class PeerDiscovery(string name, string peerAddress, ulong incarna
                     .Select(result => result.Node!)
                     .DistinctBy(node => (node.Name, node.Incarnation)),
             ];
-            Learn(results, listed, nowMs);
-            return DecideIfFormed(others, nowMs) ?? DecideChoice(others, results, error);
+            UpdateKnown(results, listed, nowMs);
+            return DecideOnFormedCluster(others, nowMs) ?? DecideChoice(others, results, error);
         }
     }
 
-    private void Learn(IReadOnlyList<ProbeResult> results, IReadOnlyCollection<string> listed, long nowMs)
+    private void UpdateKnown(IReadOnlyList<ProbeResult> results, IReadOnlyCollection<string> listed, long nowMs)
     {
         foreach (ProbeResult result in results)
         {
@@ -173,7 +177,10 @@ public sealed class PeerDiscovery(string name, string peerAddress, ulong incarna
         }
     }
 
-    private DiscoveryStep? DecideIfFormed(PeerInfo[] others, long nowMs)
+    /// <summary>
+    /// The step to take if a formed cluster responds; null if none does, or if this node keeps its own list.
+    /// </summary>
+    private DiscoveryStep? DecideOnFormedCluster(PeerInfo[] others, long nowMs)
     {
         PeerInfo[] formed = [.. others.Where(node => node.Stage == NodeStage.Formed)];
         bool isOurs = _isFirm && Array.TrueForAll(formed, node => _choice!.FindByName(node.Name) is not null);
@@ -218,7 +225,7 @@ public sealed class PeerDiscovery(string name, string peerAddress, ulong incarna
     {
         if (_isFirm)
         {
-            return DecideIfFirm(others);
+            return KeepOrReleaseChoice(others);
         }
 
         if (_joins)
@@ -275,19 +282,17 @@ public sealed class PeerDiscovery(string name, string peerAddress, ulong incarna
         return new DiscoveryStep(DiscoveryAction.Bootstrap, DescribeFound(""), choice);
     }
 
-    private DiscoveryStep DecideIfFirm(PeerInfo[] others)
+    private DiscoveryStep KeepOrReleaseChoice(PeerInfo[] others)
     {
-        bool agrees = _choice!.Voters.All(member =>
-            member.Name == name
-            || others.Any(node =>
-                node.Name == member.Name
-                && (
-                    node.Stage == NodeStage.Formed
-                    || (node.InitialMembers is { } choice && InitialCluster.AreEqual(choice, _choice))
-                )
-            )
+        Configuration own = _choice!;
+        bool Agrees(PeerInfo node) =>
+            node.Stage == NodeStage.Formed
+            || (node.InitialMembers is { } theirs && InitialCluster.AreEqual(theirs, own));
+
+        bool allAgree = own.Voters.All(member =>
+            member.Name == name || others.Any(node => node.Name == member.Name && Agrees(node))
         );
-        _dissentingRounds = agrees ? 0 : _dissentingRounds + 1;
+        _dissentingRounds = allAgree ? 0 : _dissentingRounds + 1;
         return _isPinned || _dissentingRounds < MaxDissentingRounds
             ? new DiscoveryStep(DiscoveryAction.Bootstrap, DescribeFound(""), _choice)
             : Release();
@@ -308,6 +313,7 @@ public sealed class PeerDiscovery(string name, string peerAddress, ulong incarna
         );
     }
 
+    /// <summary>Describes a duplicate name or a different <see cref="Expect"/>; null if there is neither.</summary>
     private string? DescribeConflict(PeerInfo[] others)
     {
         foreach (PeerInfo node in others)
@@ -337,8 +343,12 @@ public sealed class PeerDiscovery(string name, string peerAddress, ulong incarna
         return null;
     }
 
+    /// <summary>
+    /// A list that another node has committed to, or else the first nodes by name; null if too few are known.
+    /// </summary>
     private Configuration? Choose(PeerInfo[] others)
     {
+        // If the committed lists differ, take the one whose text sorts first.
         Configuration? firm = others
             .Where(node => node.InitialMembers is not null && (node.IsFirm || node.Stage == NodeStage.Forming))
             .Select(node => node.InitialMembers!)
@@ -376,6 +386,7 @@ public sealed class PeerDiscovery(string name, string peerAddress, ulong incarna
         return $"found {names.Length} of {expect}: {string.Join(", ", names)}{(error.Length > 0 ? $"; {error}" : "")}";
     }
 
+    /// <summary>True if the node could be an initial member.</summary>
     private static bool IsCandidate(PeerInfo node) =>
         node.Stage == NodeStage.Forming || (node.Stage == NodeStage.Discovering && node.Expect > 0);
 

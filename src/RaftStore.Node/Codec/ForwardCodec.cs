@@ -24,7 +24,11 @@ internal static class ForwardCodec
 
     private const int TraceIdBytes = 16;
     private const int SpanIdBytes = 8;
+
+    // A command's id, timeout and length.
     private const int CommandHeaderBytes = 16;
+
+    /// <summary>A result's id, outcome and length.</summary>
     public const int ResultHeaderBytes = 13;
 
     /// <summary>A command's length in a frame, in bytes.</summary>
@@ -152,10 +156,11 @@ internal static class ForwardCodec
                 id,
                 timeoutMs & ~RecordsOriginBit,
                 command,
-                RecordsOrigin: timeoutMs >= RecordsOriginBit
+                RecordsOrigin: (timeoutMs & RecordsOriginBit) != 0
             );
         }
 
+        // The rest of the frame holds trace contexts.
         commandBytes -= reader.Remaining;
         Dictionary<ulong, ActivityContext>? traces = null;
         while (reader.Remaining > 0)
@@ -163,11 +168,13 @@ internal static class ForwardCodec
             uint position = reader.UInt32();
             ReadOnlySpan<byte> traceId = reader.Bytes(TraceIdBytes).Span;
             ReadOnlySpan<byte> spanId = reader.Bytes(SpanIdBytes).Span;
-            if (
-                reader.IsBroken
-                || position >= count
-                || !(traces ??= []).TryAdd(commands[position].Id, SampledContext(traceId, spanId))
-            )
+            if (reader.IsBroken || position >= count)
+            {
+                return null;
+            }
+
+            traces ??= [];
+            if (!traces.TryAdd(commands[position].Id, SampledContext(traceId, spanId)))
             {
                 return null;
             }
@@ -210,7 +217,7 @@ internal static class ForwardCodec
             results[i] = new ForwardedResult(id, outcome, result);
         }
 
-        long appliedIndex = reader.Remaining > 0 ? reader.Number(1) : 0;
+        long appliedIndex = reader.Remaining > 0 ? reader.Number(min: 1) : 0;
         return reader.IsComplete
             ? new ForwardResponse(envelope.From, envelope.To, envelope.Term, results) { AppliedIndex = appliedIndex }
             : null;

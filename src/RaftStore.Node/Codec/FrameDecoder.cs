@@ -12,6 +12,13 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self)
 {
     private const byte BodyVersion = 1;
 
+    // The offsets of the header's fields; WIRE.md shows the layout. The head is everything before the log batches.
+    private const int HeadLengthOffset = 4;
+    private const int ChecksumOffset = 8;
+    private const int KindOffset = 12;
+    private const int VersionOffset = 13;
+    private const int ReservedOffset = 14;
+
     /// <summary>The minimum length of a batch of log entries in a frame, in bytes.</summary>
     private const int MinBatchBytes = EntryBatch.HeaderBytes + EntryBatch.EntryHeaderBytes;
 
@@ -26,25 +33,25 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self)
             return $"a frame of {span.Length} bytes states a different length";
         }
 
-        uint headLength = BinaryPrimitives.ReadUInt32LittleEndian(span[4..]);
+        uint headLength = BinaryPrimitives.ReadUInt32LittleEndian(span[HeadLengthOffset..]);
         if (headLength < FrameEnvelope.MessageOffset || headLength > (uint)span.Length)
         {
             return $"a frame of {span.Length} bytes claims a head of {headLength}";
         }
 
         ReadOnlyMemory<byte> head = frame[..(int)headLength];
-        if (BinaryPrimitives.ReadUInt32LittleEndian(span[8..]) != FrameReader.ChecksumOf(head.Span))
+        if (BinaryPrimitives.ReadUInt32LittleEndian(span[ChecksumOffset..]) != FrameReader.ChecksumOf(head.Span))
         {
             return "a frame's checksum does not match";
         }
 
-        FrameKind kind = (FrameKind)span[12];
-        if (span[13] != BodyVersion || FrameKinds.ChannelOf(kind) is not PeerChannel expected)
+        FrameKind kind = (FrameKind)span[KindOffset];
+        if (span[VersionOffset] != BodyVersion || FrameKinds.ChannelOf(kind) is not PeerChannel expected)
         {
-            return $"a frame has kind {span[12]} and version {span[13]}, which this version does not know";
+            return $"a frame has kind {span[KindOffset]} and version {span[VersionOffset]}, which this version does not know";
         }
 
-        if (BinaryPrimitives.ReadUInt16LittleEndian(span[14..]) != 0)
+        if (BinaryPrimitives.ReadUInt16LittleEndian(span[ReservedOffset..]) != 0)
         {
             return $"a {kind} has reserved bytes that are not zero";
         }
@@ -82,17 +89,19 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self)
     private static Message? Decode(FrameKind kind, FrameEnvelope envelope, ref FrameReader reader, out string? error)
     {
         (_, NodeId from, NodeId to, long term) = envelope;
+
+        // Each call of the reader consumes the next field, so the arguments must stay in the order of the wire format.
         Message? message = kind switch
         {
             FrameKind.Heartbeat => new Heartbeat(
                 from,
                 to,
                 term,
-                reader.Number(),
-                reader.Number(),
-                reader.Number(-1),
-                reader.Number(),
-                reader.Number()
+                LeaderCommit: reader.Number(),
+                ReadRound: reader.Number(),
+                EchoedStampMs: reader.Number(min: -1),
+                QuorumAgeMs: reader.Number(),
+                CommitAtEcho: reader.Number()
             )
             {
                 IsCommitStalled = reader.Bool(),
@@ -102,22 +111,22 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self)
                 from,
                 to,
                 term,
-                reader.Number(),
-                reader.Number(),
-                reader.Number()
+                ReadRound: reader.Number(),
+                StampMs: reader.Number(),
+                AppliedIndex: reader.Number()
             )
             {
-                Capacity = new Capacity(reader.Bool(), reader.Bool()),
+                Capacity = new Capacity(InLog: reader.Bool(), InMemory: reader.Bool()),
                 MayLead = reader.Bool(),
             },
             FrameKind.AppendEntriesResponse => new AppendEntriesResponse(
                 from,
                 to,
                 term,
-                reader.Bool(),
-                reader.Number(),
-                reader.Number(),
-                reader.Entry()
+                Success: reader.Bool(),
+                PrevLogIndex: reader.Number(),
+                MatchIndex: reader.Number(),
+                Hint: reader.Entry()
             ),
             FrameKind.ReadIndexRequest => new ReadIndexRequest(from, to, term, new ReadId(reader.Number())),
             FrameKind.ReadIndexResponse => new ReadIndexResponse(
@@ -125,22 +134,22 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self)
                 to,
                 term,
                 new ReadId(reader.Number()),
-                reader.Number(-1)
+                reader.Number(min: -1)
             )
             {
                 LeaderTimeMs = reader.Number(),
             },
             FrameKind.PreVoteRequest => new PreVoteRequest(from, to, term, reader.Entry()),
             FrameKind.PreVoteResponse => new PreVoteResponse(from, to, term, reader.Bool()),
-            FrameKind.VoteRequest => new VoteRequest(from, to, term, reader.Entry(), reader.Bool()),
+            FrameKind.VoteRequest => new VoteRequest(from, to, term, reader.Entry(), IsTransfer: reader.Bool()),
             FrameKind.VoteResponse => new VoteResponse(from, to, term, reader.Bool()),
             FrameKind.InstallSnapshot => SnapshotChunkCodec.Decode(envelope, ref reader),
             FrameKind.InstallSnapshotResponse => new InstallSnapshotResponse(
                 from,
                 to,
                 term,
-                reader.Entry(),
-                reader.Number()
+                LastIncluded: reader.Entry(),
+                NextOffsetBytes: reader.Number()
             )
             {
                 IsChecking = reader.Bool(),
@@ -239,11 +248,11 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self)
     {
         long stampMs = reader.Number();
         VoterHealthReport report = new(
-            reader.Bool(),
-            reader.Number(-1),
-            reader.Number(-1),
-            reader.Number(),
-            reader.Number()
+            IsHealthy: reader.Bool(),
+            RoundTripMs: reader.Number(min: -1),
+            BaselineMs: reader.Number(min: -1),
+            ReachedVoters: reader.Number(),
+            ReturnDelayMs: reader.Number()
         );
         ImmutableArray<NodeId>.Builder silent = ImmutableArray.CreateBuilder<NodeId>(initialCapacity: 0);
         while (!reader.IsBroken && reader.Remaining > 0 && silent.Count < ConfigurationCodec.MaxMembers)

@@ -72,7 +72,7 @@ internal ref struct FrameReader(ReadOnlyMemory<byte> message)
     public EntryId Entry()
     {
         EntryId value = new(Number(), Number());
-        IsBroken |= value.Index == 0 != (value.Term == 0);
+        IsBroken |= (value.Index == 0) != (value.Term == 0);
         return value;
     }
 

@@ -7,7 +7,8 @@ internal static class LeaseCodec
 {
     public static PeerFrame Encode(FrameEnvelope envelope, LeaseRequest request)
     {
-        FrameWriter writer = new(FrameKind.LeaseRequest, envelope, 13 + (8 * request.Leases.Length));
+        int messageBytes = sizeof(ulong) + sizeof(bool) + sizeof(uint) + (sizeof(long) * request.Leases.Length);
+        FrameWriter writer = new(FrameKind.LeaseRequest, envelope, messageBytes);
         writer.UInt64(request.Id);
         writer.Bool(request.Renews);
         writer.UInt32((uint)request.Leases.Length);
@@ -21,7 +22,8 @@ internal static class LeaseCodec
 
     public static PeerFrame Encode(FrameEnvelope envelope, LeaseResponse response)
     {
-        FrameWriter writer = new(FrameKind.LeaseResponse, envelope, 12 + (16 * response.Leases.Length));
+        int messageBytes = sizeof(ulong) + sizeof(uint) + (2 * sizeof(long) * response.Leases.Length);
+        FrameWriter writer = new(FrameKind.LeaseResponse, envelope, messageBytes);
         writer.UInt64(response.Id);
         writer.UInt32((uint)response.Leases.Length);
         foreach (LeaseTime lease in response.Leases)
@@ -66,7 +68,7 @@ internal static class LeaseCodec
         LeaseTime[] leases = new LeaseTime[count];
         for (int i = 0; i < leases.Length; i++)
         {
-            leases[i] = new LeaseTime(reader.Number(-1), reader.Number());
+            leases[i] = new LeaseTime(LoggedMs: reader.Number(min: -1), RemainingMs: reader.Number());
         }
 
         return new LeaseResponse(envelope.From, envelope.To, envelope.Term, id, leases);

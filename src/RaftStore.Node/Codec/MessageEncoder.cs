@@ -7,6 +7,11 @@ namespace RaftStore.Node.Codec;
 /// </summary>
 internal static class MessageEncoder
 {
+    // The sizes of the fields. Each encoder adds up the fields that it writes.
+    private const int NumberBytes = sizeof(long);
+    private const int EntryIdBytes = 2 * NumberBytes;
+    private const int BoolBytes = 1;
+
     /// <summary>Encodes a message, and returns the channel on which to send it.</summary>
     public static PeerFrame Encode(ClusterId cluster, Message message, out PeerChannel channel)
     {
@@ -61,7 +66,7 @@ internal static class MessageEncoder
 
     private static PeerFrame Encode(FrameEnvelope envelope, AppendEntries append)
     {
-        FrameWriter writer = new(FrameKind.AppendEntries, envelope, 28);
+        FrameWriter writer = new(FrameKind.AppendEntries, envelope, EntryIdBytes + NumberBytes + sizeof(uint));
         writer.Entry(append.PrevLog);
         writer.Int64(append.LeaderCommit);
         writer.UInt32((uint)append.Batches.Length);
@@ -70,7 +75,11 @@ internal static class MessageEncoder
 
     private static PeerFrame Encode(FrameEnvelope envelope, AppendEntriesResponse response)
     {
-        FrameWriter writer = new(FrameKind.AppendEntriesResponse, envelope, 33);
+        FrameWriter writer = new(
+            FrameKind.AppendEntriesResponse,
+            envelope,
+            BoolBytes + (2 * NumberBytes) + EntryIdBytes
+        );
         writer.Bool(response.Success);
         writer.Int64(response.PrevLogIndex);
         writer.Int64(response.MatchIndex);
@@ -80,7 +89,7 @@ internal static class MessageEncoder
 
     private static PeerFrame Encode(FrameEnvelope envelope, Heartbeat heartbeat)
     {
-        FrameWriter writer = new(FrameKind.Heartbeat, envelope, 49);
+        FrameWriter writer = new(FrameKind.Heartbeat, envelope, (6 * NumberBytes) + BoolBytes);
         writer.Int64(heartbeat.LeaderCommit);
         writer.Int64(heartbeat.ReadRound);
         writer.Int64(heartbeat.EchoedStampMs);
@@ -93,7 +102,7 @@ internal static class MessageEncoder
 
     private static PeerFrame Encode(FrameEnvelope envelope, HeartbeatResponse response)
     {
-        FrameWriter writer = new(FrameKind.HeartbeatResponse, envelope, 27);
+        FrameWriter writer = new(FrameKind.HeartbeatResponse, envelope, (3 * NumberBytes) + (3 * BoolBytes));
         writer.Int64(response.ReadRound);
         writer.Int64(response.StampMs);
         writer.Int64(response.AppliedIndex);
@@ -105,7 +114,7 @@ internal static class MessageEncoder
 
     private static PeerFrame Encode(FrameEnvelope envelope, InstallSnapshotResponse response)
     {
-        FrameWriter writer = new(FrameKind.InstallSnapshotResponse, envelope, 25);
+        FrameWriter writer = new(FrameKind.InstallSnapshotResponse, envelope, EntryIdBytes + NumberBytes + BoolBytes);
         writer.Entry(response.LastIncluded);
         writer.Int64(response.NextOffsetBytes);
         writer.Bool(response.IsChecking);
@@ -117,7 +126,7 @@ internal static class MessageEncoder
         FrameWriter writer = new(
             FrameKind.RoundTripResponse,
             envelope,
-            41 + (sizeof(uint) * response.SilentMembers.Length)
+            (5 * NumberBytes) + BoolBytes + (sizeof(uint) * response.SilentMembers.Length)
         );
         writer.Int64(response.StampMs);
         writer.Bool(response.Report.IsHealthy);
@@ -135,7 +144,7 @@ internal static class MessageEncoder
 
     private static PeerFrame Encode(FrameEnvelope envelope, VoteRequest request)
     {
-        FrameWriter writer = new(FrameKind.VoteRequest, envelope, 17);
+        FrameWriter writer = new(FrameKind.VoteRequest, envelope, EntryIdBytes + BoolBytes);
         writer.Entry(request.LastLog);
         writer.Bool(request.IsTransfer);
         return writer.Finish();
@@ -143,7 +152,7 @@ internal static class MessageEncoder
 
     private static PeerFrame EncodeNumbers(FrameKind kind, FrameEnvelope envelope, params ReadOnlySpan<long> numbers)
     {
-        FrameWriter writer = new(kind, envelope, numbers.Length * sizeof(long));
+        FrameWriter writer = new(kind, envelope, numbers.Length * NumberBytes);
         foreach (long number in numbers)
         {
             writer.Int64(number);
@@ -154,7 +163,7 @@ internal static class MessageEncoder
 
     private static PeerFrame EncodeVote(FrameKind kind, FrameEnvelope envelope, bool voteGranted)
     {
-        FrameWriter writer = new(kind, envelope, 1);
+        FrameWriter writer = new(kind, envelope, BoolBytes);
         writer.Bool(voteGranted);
         return writer.Finish();
     }

@@ -26,6 +26,8 @@ public static class ProtobufMessages
                 return false;
             }
 
+            // A tag is the field number, followed by three bits for the wire type: 0 is a varint, 1 has 64 bits, 2 has
+            // a length prefix, and 5 has 32 bits. An invalid field gets a length that no message can hold.
             ulong length = (tag & 7) switch
             {
                 0 => TryReadNumber(ref message, out _) ? 0UL : ulong.MaxValue,
@@ -79,6 +81,8 @@ public static class ProtobufMessages
     public static bool TryReadNumber(scoped ref ReadOnlySpan<byte> bytes, out ulong number)
     {
         number = 0;
+
+        // Each byte holds seven bits, so a number has at most ten bytes. The high bit is set in all but the last.
         for (int i = 0; i < bytes.Length && i < 10; i++)
         {
             number |= unchecked((ulong)(bytes[i] & 0x7f) << (7 * i));

@@ -55,10 +55,10 @@ internal static class WireRecords
     public static SnapshotMetadata? FromRecord(SnapshotRecord record)
     {
         bool isValid =
-            IsNumber(record.LastIndex, 1)
-            && IsNumber(record.LastTerm, 1)
-            && IsNumber(record.ClusterTimeMs, 0)
-            && IsNumber(record.LengthBytes, 1);
+            IsNumber(record.LastIndex, min: 1)
+            && IsNumber(record.LastTerm, min: 1)
+            && IsNumber(record.ClusterTimeMs, min: 0)
+            && IsNumber(record.LengthBytes, min: 1);
         if (!isValid || ConfigurationCodec.TryDecode(record.Configuration.Span) is not Configuration configuration)
         {
             return null;
@@ -84,10 +84,10 @@ internal static class WireRecords
         foreach (MemberStatusRecord record in records)
         {
             bool isValid =
-                IsNumber(record.MatchIndex, -1)
-                && IsNumber(record.AppliedIndex, -1)
-                && IsNumber(record.LastContactMs, -1)
-                && IsNumber(record.SnapshotBytes, 0)
+                IsNumber(record.MatchIndex, min: -1)
+                && IsNumber(record.AppliedIndex, min: -1)
+                && IsNumber(record.LastContactMs, min: -1)
+                && IsNumber(record.SnapshotBytes, min: 0)
                 && record.SnapshotHeldBytes >= 0
                 && record.SnapshotHeldBytes <= record.SnapshotBytes
                 && record.SpareWait <= (uint)SpareWait.Zone;

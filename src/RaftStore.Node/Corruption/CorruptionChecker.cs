@@ -28,11 +28,19 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
     /// </summary>
     private const int MaxIndexes = 2 * KvStore.MaxRecordedHashes;
 
+    // The hashes that the members have reported, by applied index.
     private readonly SortedDictionary<long, HashVotes> _votes = [];
     private long _nextReportMs;
+
+    // The index of the newest recorded hash that Applied has reported.
     private long _broadcastIndex;
+
+    // The applied index at the last periodic report.
     private long _appliedAtReport;
-    private long _disputed = -1;
+
+    // A dispute is the comparison of all members' hashes at an index where one differs. There is one at a time; -1
+    // means none.
+    private long _disputedIndex = -1;
     private long _disputeEndsMs;
 
     /// <summary>
@@ -66,9 +74,9 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
             return;
         }
 
-        if (_disputed >= 0)
+        if (_disputedIndex >= 0)
         {
-            Decide(_disputed);
+            Decide(_disputedIndex);
         }
 
         if (context.NowMs < _nextReportMs)
@@ -101,7 +109,7 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
 
         if (context.Core.Configuration.IsReadReplica(report.From))
         {
-            if (report.WantsResponse && OwnAt(report.State.Index, store) is { } hash)
+            if (report.WantsResponse && OwnHashAt(report.State.Index, store) is { } hash)
             {
                 Send(report.From, new StateHash(report.State.Index, hash), wantsResponse: false);
             }
@@ -110,7 +118,7 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
         }
 
         HashVotes votes = VotesAt(report.State.Index);
-        votes.Own ??= OwnAt(report.State.Index, store);
+        votes.Own ??= OwnHashAt(report.State.Index, store);
         votes.Add(report.From, report.State.Hash);
         if (report.WantsResponse && votes.Own is { } own)
         {
@@ -120,7 +128,7 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
         CheckForDispute(report.State.Index, votes);
     }
 
-    private static string? OwnAt(long index, KvStore store)
+    private static string? OwnHashAt(long index, KvStore store)
     {
         foreach (StateHash recorded in store.RecordedHashes)
         {
@@ -141,7 +149,7 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
             _votes.Add(index, votes);
             if (_votes.Count > MaxIndexes)
             {
-                _votes.Remove(_votes.Keys.First(key => key != _disputed && key != index));
+                _votes.Remove(_votes.Keys.First(key => key != _disputedIndex && key != index));
             }
         }
 
@@ -155,6 +163,8 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
         bool isReadReplica = context.Core.Configuration.IsReadReplica(context.Self);
         foreach (Member member in context.Core.Configuration.Members)
         {
+            // A read replica's hash does not count, so a read replica sends it only to ask the other members for
+            // theirs.
             if (member.Id != context.Self && (!isReadReplica || (wantsResponse && !member.IsReadReplica)))
             {
                 Send(member.Id, state, wantsResponse);
@@ -177,28 +187,29 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
             return;
         }
 
-        if (_disputed < 0)
+        if (_disputedIndex < 0)
         {
-            _disputed = index;
+            _disputedIndex = index;
             _disputeEndsMs = context.NowMs + context.Options.Raft.MaxElectionTimeoutMs;
             Broadcast(new StateHash(index, votes.Own!), wantsResponse: true);
         }
 
-        if (_disputed >= 0)
+        if (_disputedIndex >= 0)
         {
-            Decide(_disputed);
+            Decide(_disputedIndex);
         }
     }
 
+    /// <summary>Quarantines this node if the reported hashes show that its own state is corrupt.</summary>
     private void Decide(long index)
     {
-        bool isOver = context.NowMs >= _disputeEndsMs;
+        bool hasTimedOut = context.NowMs >= _disputeEndsMs;
         int members = context.Core.Configuration.Members.Count(member =>
             !member.IsReadReplica || member.Id == context.Self
         );
         if (
             context.Divergence is not null
-            || !VotesAt(index).TryDecide(index, members, isOver, out QuarantineInfo? verdict)
+            || !VotesAt(index).TryDecide(index, members, hasTimedOut, out QuarantineInfo? verdict)
         )
         {
             return;
@@ -213,10 +224,10 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
 
         // Corrupt members quarantine themselves. Keep the votes until the timeout, so that a repeated report does not
         // start a new dispute.
-        if (isOver)
+        if (hasTimedOut)
         {
             _votes.Remove(index);
-            _disputed = -1;
+            _disputedIndex = -1;
         }
     }
 }

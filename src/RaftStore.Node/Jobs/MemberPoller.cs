@@ -4,8 +4,8 @@ using RaftStore.Node.Messages;
 namespace RaftStore.Node.Jobs;
 
 /// <summary>
-/// On the leader: asks the members for their limits, and keeps each one's last report. A missed poll says nothing about
-/// a member's limits, so it changes nothing. Event loop only.
+/// On the leader: asks the members for their memory and disk limits, and keeps each one's last report. A missed poll
+/// says nothing about a member's limits, so it changes nothing. Event loop only.
 /// </summary>
 internal sealed class MemberPoller(LoopContext context, PeerRpc rpc, Func<ClusterStatusResponse> ownReport)
     : LoopComponent
@@ -18,7 +18,11 @@ internal sealed class MemberPoller(LoopContext context, PeerRpc rpc, Func<Cluste
     private const int SilentRounds = 30;
 
     private readonly Dictionary<NodeId, (ClusterStatusResponse Report, long Round)> _reports = [];
+
+    // The term in which polling was started.
     private long _term;
+
+    // A round asks every member once. These are the current round's number and start, and the next round's start.
     private long _round;
     private long _roundMs;
     private long _nextRoundMs;
@@ -54,7 +58,8 @@ internal sealed class MemberPoller(LoopContext context, PeerRpc rpc, Func<Cluste
 
     public override void Submit()
     {
-        // A leader that cannot commit starts no job, but a voter may be waiting for its snapshot.
+        // Normally a background job starts the polling. A leader that cannot commit runs no jobs, but must still learn
+        // that a voter is waiting for a snapshot.
         if (!context.Core.HasCapacityOnMajority)
         {
             Start();
@@ -81,8 +86,8 @@ internal sealed class MemberPoller(LoopContext context, PeerRpc rpc, Func<Cluste
     }
 
     /// <summary>
-    /// A read replica limits nothing. Its report matters only while it lacks memory, and has the disk space for a
-    /// snapshot.
+    /// A read replica does not limit the cluster's quotas. It is polled only while a snapshot could help it: it lacks
+    /// memory, but has disk space.
     /// </summary>
     private bool IsPolled(MemberProgress member)
     {

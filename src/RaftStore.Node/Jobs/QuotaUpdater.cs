@@ -29,7 +29,7 @@ internal sealed class QuotaUpdater(LoopContext context, MemberPoller poller, Job
         if (poller.RecentOf(learner) is not null && applier.Store is { } store)
         {
             return QuotaOf(learner) is not { } bytes
-                || bytes >= NeededBy(learner, store.Current, store.Current.Limits.MemoryQuotaBytes);
+                || bytes >= NeededByMember(learner, store.Current, store.Current.Limits.MemoryQuotaBytes);
         }
 
         // A promotion is waiting.
@@ -52,20 +52,26 @@ internal sealed class QuotaUpdater(LoopContext context, MemberPoller poller, Job
         }
     }
 
-    // History does not count, because it gives way. A member that fits the quota is never too small, even if the store
-    // is slightly above the quota.
-    private static long NeededBytes(KvView view, long memoryQuotaBytes) =>
+    // The quota that a voter needs. History does not count, because the store drops it to make room. A member that fits
+    // the quota is never too small, even if the store is slightly above the quota.
+    private static long NeededByVoter(KvView view, long memoryQuotaBytes) =>
         Math.Min(view.LiveBytes, Math.Min(view.Limits.QuotaBytes, memoryQuotaBytes));
 
-    // A promotion can wait, but compacted history is gone. So a learner needs room for the history and for growth too,
-    // unless it has about the present quota.
-    private long NeededBy(NodeId member, KvView view, long memoryQuotaBytes) =>
-        Math.Max(
-            NeededBytes(view, memoryQuotaBytes),
-            context.Core.Configuration.IsVoter(member)
-                ? 0
-                : Math.Min(view.UsedBytes / 3 * 4, Math.Min(view.Limits.QuotaBytes, memoryQuotaBytes) / 16 * 15)
-        );
+    // The quota that a voter or a learner needs. A promotion can wait, but compacted history never comes back. So a
+    // learner needs room for the whole store with its history, plus a third for growth. This need is capped at
+    // 15/16 of the present quota, but is never less than a voter's.
+    private long NeededByMember(NodeId member, KvView view, long memoryQuotaBytes)
+    {
+        long voterBytes = NeededByVoter(view, memoryQuotaBytes);
+        if (context.Core.Configuration.IsVoter(member))
+        {
+            return voterBytes;
+        }
+
+        long withGrowthBytes = view.UsedBytes / 3 * 4;
+        long nearQuotaBytes = Math.Min(view.Limits.QuotaBytes, memoryQuotaBytes) / 16 * 15;
+        return Math.Max(voterBytes, Math.Min(withGrowthBytes, nearQuotaBytes));
+    }
 
     // The voters, and the learners that may become voters.
     private IEnumerable<NodeId> Members() =>
@@ -90,12 +96,15 @@ internal sealed class QuotaUpdater(LoopContext context, MemberPoller poller, Job
             proposer.TryPropose(new SettingsCommand([new KvSettingChange(Setting, quota)]));
         }
 
-        NodeId[] small = [.. Members().Where(id => QuotaOf(id) < NeededBy(id, view, quota))];
+        NodeId[] small =
+        [
+            .. Members().Where(id => QuotaOf(id) is { } bytes && bytes < NeededByMember(id, view, quota)),
+        ];
         if (!small.SequenceEqual(context.SmallMembers.Select(known => known.Id)))
         {
             context.SmallMembers =
             [
-                .. small.Select(id => new SmallMember(id, QuotaOf(id)!.Value, NeededBy(id, view, quota))),
+                .. small.Select(id => new SmallMember(id, QuotaOf(id)!.Value, NeededByMember(id, view, quota))),
             ];
         }
     }
@@ -104,13 +113,18 @@ internal sealed class QuotaUpdater(LoopContext context, MemberPoller poller, Job
     {
         long current = view.Limits.MemoryQuotaBytes;
         NodeId[] voters = [.. Members().Where(context.Core.Configuration.IsVoter)];
-        long onMajority = voters.Select(QuotaOrCurrent).OrderDescending().ElementAt(voters.Length / 2);
-        bool waitsForSilent = view.LiveBytes < current / 10 * 9;
 
-        // A quota far below the store's size is left from a time when a majority was too small. It excuses no voter.
-        long neededBytes = NeededBytes(view, Math.Max(current, view.LiveBytes / 8 * 7));
+        // The largest quota that fits on a majority of the voters. The result is never higher.
+        long onMajority = voters.Select(QuotaOrCurrent).OrderDescending().ElementAt(voters.Length / 2);
+
+        // A voter that is down still counts, until the store reaches 90% of its quota.
+        bool countsDownVoters = view.LiveBytes < current / 10 * 9;
+
+        // The current quota may be far below the store's size, because a majority was too small earlier. A voter that
+        // fits only such a quota is still too small, so assume a quota of at least 7/8 of the live bytes.
+        long neededBytes = NeededByVoter(view, Math.Max(current, view.LiveBytes / 8 * 7));
         return voters
-            .Where(voter => waitsForSilent || !poller.IsDown(voter))
+            .Where(voter => countsDownVoters || !poller.IsDown(voter))
             .Select(QuotaOrCurrent)
             .Where(bytes => bytes >= neededBytes)
             .Append(onMajority)

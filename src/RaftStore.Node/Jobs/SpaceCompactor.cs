@@ -13,8 +13,8 @@ internal sealed class SpaceCompactor(LoopContext context, MemberPoller poller, J
     : LoopComponent
 {
     /// <summary>
-    /// History stays while it is below the state's size, or the log's reserve, divided by this. Compacting so little
-    /// would only break watches.
+    /// History is not compacted while it is below 1/16 of the state's size or of the log's reserve. Compacting so
+    /// little would only break watches.
     /// </summary>
     private const int MinHistoryDivisor = 16;
 
@@ -58,8 +58,8 @@ internal sealed class SpaceCompactor(LoopContext context, MemberPoller poller, J
     }
 
     /// <summary>
-    /// A silent voter may well have space, and compacted history never comes back. So that voter is given up only once
-    /// it is down, and puts are refused without it.
+    /// The largest state that fits on a voter's disk. A silent voter may well have space, and compacted history never
+    /// comes back. So a silent voter counts as unlimited, unless it is down and puts are refused without it.
     /// </summary>
     private long DiskQuotaOf(NodeId voter)
     {

@@ -23,8 +23,8 @@ internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Ap
     private const int MaxTimeIntervalMs = 1000;
 
     /// <summary>
-    /// A new leader starts with this interval, and doubles it. The time after a leader's last entry is lost, and leases
-    /// must also end if no leader lasts for a second.
+    /// A new leader starts with this interval between such entries, and doubles it. Cluster time loses the time after a
+    /// leader's last entry, so leases would otherwise never end if no leader lasted for a second.
     /// </summary>
     private const int MinTimeIntervalMs = 100;
 
@@ -53,10 +53,16 @@ internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Ap
     private const int PauseMs = 400;
 
     private readonly Func<KvLease, bool> _mayEnd = applier.LeaseResponses.HasLivedItsTtl;
+
+    // The last applied index, and when this component first saw it.
     private long _seenIndex = -1;
     private long _seenMs;
+
+    // When this leader last applied an entry, or had none to apply.
     private long _progressMs = context.NowMs;
     private long _pausedUntilMs = long.MinValue;
+
+    // The last time at which this node was not the leader.
     private long _followedMs = context.NowMs;
 
     public override long DueMs
@@ -73,6 +79,7 @@ internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Ap
                 return Never;
             }
 
+            // Both waits count from _seenMs. A wait of Never - _seenMs makes the result Never.
             long untilExpiryMs = store.ExpiryMs(context.Core.Term) - applier.ClusterTimeMs;
             long untilTimeEntryMs = store.HasExpiringLeases ? TimeIntervalMs : Never - _seenMs;
             return _seenMs + Math.Min(untilExpiryMs, untilTimeEntryMs);
@@ -85,7 +92,8 @@ internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Ap
     {
         if (!context.IsLeader)
         {
-            // A follower's stall is no reason to pause, or leases would never end if every leader failed sooner.
+            // Do not pause for a stall that this node had as a follower. Otherwise leases would never end if every
+            // leader failed before its pause was over.
             _followedMs = context.NowMs;
             _progressMs = context.NowMs;
         }
@@ -126,9 +134,9 @@ internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Ap
     {
         long work = Math.Clamp(MinWork + (overdueMs / OverdueMsPerWork), MinWork, ExpireLeasesCommand.MaxWork);
 
-        // The cutoff must come before the end of every lease that a pending entry changes, because nobody has checked
-        // when its holder got a response. A grant or a renewal ends at least the shortest TTL after the last applied
-        // entry. A checkpoint may end a lease at its own time.
+        // Leases that end by the cutoff expire. The cutoff must come before the end of every lease that a pending entry
+        // changes, because nobody has checked when its holder got a response. A grant or a renewal ends at least the
+        // shortest TTL after the last applied entry. A checkpoint may end a lease at its own time.
         long aheadMs = renewals.IsCheckpointing ? -1 : Math.Min(idleMs, KvLease.MinTtlMs - 1);
         long cutoffMs = store.FindExpiryCutoff(applier.ClusterTimeMs + aheadMs, work, _mayEnd);
         if (cutoffMs < Math.Max(0, store.ExpiryMs(context.Core.Term)))

@@ -7,12 +7,13 @@ using RaftStore.Node.StateMachine;
 namespace RaftStore.Node.Leases;
 
 /// <summary>
-/// Renews leases in the leader's memory, and checkpoints those whose renewals have stopped (ADR 42). Event loop only.
+/// Renews leases in the leader's memory, and checkpoints those whose renewals have stopped (ADR 42). A checkpoint is a
+/// log entry that records a lease's last renewal, so that the lease can expire. Event loop only.
 /// </summary>
 /// <remarks>
 /// A lease that is <see cref="KvLease.IsRenewedInMemory"/> cannot expire, so the log need not hear of its renewals. A
 /// new leader does not know when the leases that it inherits were last renewed. It checkpoints them as renewed at its
-/// takeover, which the next leader then cannot repeat.
+/// takeover. The next leader finds that checkpoint, and does not extend them again.
 /// </remarks>
 internal sealed class LeaseRenewals(LoopContext context, JobProposer proposer, Applier applier) : LoopComponent
 {
@@ -37,7 +38,7 @@ internal sealed class LeaseRenewals(LoopContext context, JobProposer proposer, A
     // The term in which this node has taken over as the leader; 0 if it does not lead.
     private long _term;
 
-    // The time of the latest response that an earlier leader's renewal can have.
+    // The time at which inherited leases count as renewed: no earlier leader can have responded to a renewal later.
     private long _inheritedMs;
 
     // The lowest id that may belong to an inherited lease without a checkpoint; null once all have one.
@@ -49,7 +50,7 @@ internal sealed class LeaseRenewals(LoopContext context, JobProposer proposer, A
     /// <summary>True while a checkpoint is not applied yet. It can make leases due at once.</summary>
     public bool IsCheckpointing => !proposer.IsFree;
 
-    /// <summary>The latest time of the response to a renewal in memory that has arrived by now.</summary>
+    /// <summary>The latest time at which a client can get the response to a renewal that arrives now.</summary>
     private long ResponseMs => context.NowMs + LeaseReport.ResponseTimeMs;
 
     /// <summary>
@@ -128,6 +129,7 @@ internal sealed class LeaseRenewals(LoopContext context, JobProposer proposer, A
     /// <returns>True if there is more to do at once.</returns>
     private bool CheckpointInherited(KvStore store, long fromId)
     {
+        // Take one id more than fits in a command. The next call starts at that id.
         long[] ids = [.. store.FindLeasesInMemory(fromId).Take(CheckpointLeasesCommand.MaxCount + 1)];
         if (!TryCheckpoint([.. ids.Take(CheckpointLeasesCommand.MaxCount).Where(id => !_leases.ContainsKey(id))]))
         {
@@ -153,9 +155,11 @@ internal sealed class LeaseRenewals(LoopContext context, JobProposer proposer, A
                 .Take(CheckpointLeasesCommand.MaxCount)
                 .Select(queued => queued.Id),
         ];
+
+        // A lease that was renewed meanwhile moves back in the queue. The others are idle.
         Array.ForEach(due, id => Requeue(id, _leases[id]));
-        return TryCheckpoint(Array.FindAll(due, id => _leases[id].CheckMs <= context.NowMs))
-            && due.Length == CheckpointLeasesCommand.MaxCount;
+        long[] idle = Array.FindAll(due, id => _leases[id].CheckMs <= context.NowMs);
+        return TryCheckpoint(idle) && due.Length == CheckpointLeasesCommand.MaxCount;
     }
 
     private bool TryCheckpoint(long[] ids)
@@ -165,7 +169,8 @@ internal sealed class LeaseRenewals(LoopContext context, JobProposer proposer, A
             return true;
         }
 
-        // The ages count back from the entry's time, so that must not be older than this iteration.
+        // The command gives the age of each renewal, counted back from the entry's time. So the entry's time must not
+        // be older than this iteration.
         context.Core.ProposalTimeMs = context.NowMs;
         CheckpointLeasesCommand command = new([
             .. ids.Select(id => (id, context.NowMs - (_leases.GetValueOrDefault(id)?.RenewedMs ?? _inheritedMs))),

@@ -25,10 +25,15 @@ internal sealed class InputQueue(NodeOptions options)
 
     // Not a Lock, because the event loop calls Monitor.Wait on this object.
     private readonly object _gate = new();
+
+    // New inputs go into _filling, while the event loop works through _taken.
     private object[] _filling = new object[256];
     private object[] _taken = new object[256];
+
+    // The top of the lock-free stack of reads, which is linked through ListNext.
     private Waiter? _newestRead;
-    private int _filled;
+
+    private int _fillingCount;
     private int _takenCount;
     private int _waiters;
     private long _heldBytes;
@@ -61,7 +66,7 @@ internal sealed class InputQueue(NodeOptions options)
     {
         lock (_gate)
         {
-            RefusalReason reason = Admit(1, write.HeldBytes);
+            RefusalReason reason = Admit(waiters: 1, write.HeldBytes);
             if (reason == RefusalReason.None)
             {
                 Add(write);
@@ -74,6 +79,8 @@ internal sealed class InputQueue(NodeOptions options)
     /// <summary>Adds a caller's read, or returns why it is refused.</summary>
     public RefusalReason TryAdd(ReadWaiter read)
     {
+        // A read without a revision is linearizable, and goes onto the stack. A read that waits for a revision is an
+        // ordinary input.
         if (read.Revision == 0 && TryJoinReads(read))
         {
             return RefusalReason.None;
@@ -81,7 +88,7 @@ internal sealed class InputQueue(NodeOptions options)
 
         lock (_gate)
         {
-            RefusalReason reason = Admit(1, 0);
+            RefusalReason reason = Admit(waiters: 1, bytes: 0);
             if (reason != RefusalReason.None)
             {
                 return reason;
@@ -93,7 +100,8 @@ internal sealed class InputQueue(NodeOptions options)
                 return reason;
             }
 
-            // Nobody follows the links without the lock, so this one can be set afterwards.
+            // The read is pushed before its link is set. That is safe, because the links are followed only under the
+            // lock.
             read.ListNext = Interlocked.Exchange(ref _newestRead, read);
             if (_readsWakeLoop)
             {
@@ -162,8 +170,8 @@ internal sealed class InputQueue(NodeOptions options)
             object[] spare = _taken;
             _taken = _filling;
             _filling = spare;
-            _takenCount = _filled;
-            _filled = 0;
+            _takenCount = _fillingCount;
+            _fillingCount = 0;
             _frameBytes = 0;
             _controlRequests = 0;
         }
@@ -192,7 +200,7 @@ internal sealed class InputQueue(NodeOptions options)
         lock (_gate)
         {
             _readsWakeLoop = forReads;
-            bool hasWork = _filled > 0 || (forReads && _newestRead is not null);
+            bool hasWork = _fillingCount > 0 || (forReads && _newestRead is not null);
             if (!hasWork && !_isStopped && timeoutMs != 0)
             {
                 _isLoopWaiting = true;
@@ -200,7 +208,7 @@ internal sealed class InputQueue(NodeOptions options)
                 _isLoopWaiting = false;
             }
 
-            return _filled > 0 || _newestRead is not null;
+            return _fillingCount > 0 || _newestRead is not null;
         }
     }
 
@@ -298,7 +306,7 @@ internal sealed class InputQueue(NodeOptions options)
     /// <summary>Moves the stack of reads to the other inputs, oldest first.</summary>
     private void MoveReads()
     {
-        int first = _filled;
+        int first = _fillingCount;
         Waiter? read = Interlocked.Exchange(ref _newestRead, null);
         while (read is not null)
         {
@@ -308,17 +316,17 @@ internal sealed class InputQueue(NodeOptions options)
             read = older;
         }
 
-        Array.Reverse(_filling, first, _filled - first);
+        Array.Reverse(_filling, first, _fillingCount - first);
     }
 
     private void Add(object input)
     {
-        if (_filled == _filling.Length)
+        if (_fillingCount == _filling.Length)
         {
             Array.Resize(ref _filling, _filling.Length * 2);
         }
 
-        _filling[_filled++] = input;
+        _filling[_fillingCount++] = input;
         WakeLoop();
     }
 

@@ -21,10 +21,19 @@ internal sealed class LogState
     private const int SegmentsAhead = 4;
 
     private readonly LogWriter _writer;
+
+    // The emergency reserve: the part of the preallocated space that ordinary writes must leave free.
     private readonly long _reserveBytes;
+
     private readonly Queue<(PersistToken Token, long Bytes)> _pending = new();
-    private long _reservedBytes;
+
+    // The space that the log has preallocated and not filled yet, including the reserve.
+    private long _preallocatedBytes;
+
+    // See RecordShortfall; 0 while the log has space.
     private long _shortfallBytes;
+
+    // The newest write request, and the one that was the newest at the last purge.
     private PersistToken _newest = new(long.MinValue);
     private PersistToken _purgedAfter = new(long.MinValue);
 
@@ -44,7 +53,8 @@ internal sealed class LogState
     /// if the log has only its emergency reserve left (<see cref="NodeOptions.LogReserveBytes"/>), unless more space is
     /// being preallocated.
     /// </summary>
-    public bool HasSpace => Shortage is null && (IsPreallocating || _reservedBytes >= _reserveBytes + _shortfallBytes);
+    public bool HasSpace =>
+        Shortage is null && (IsPreallocating || _preallocatedBytes >= _reserveBytes + _shortfallBytes);
 
     /// <summary>How much disk space is missing for a snapshot of the state; null if there is enough.</summary>
     public DiskShortage? Shortage { get; private set; }
@@ -81,7 +91,7 @@ internal sealed class LogState
     /// True for commands that shrink the store. Commands that free space may use half of the log's reserve.
     /// </param>
     public bool HasSpaceFor(long bytes, bool freesSpace = false) =>
-        Leaves(freesSpace ? _reserveBytes / 2 : _reserveBytes, bytes);
+        FitsAbove(freesSpace ? _reserveBytes / 2 : _reserveBytes, bytes);
 
     /// <summary>
     /// Returns how many leading batches fit in the log. A follower may use three quarters of the log's reserve, whereas
@@ -94,7 +104,9 @@ internal sealed class LogState
         for (long cost = 0; count < batches.Length; count++)
         {
             cost += CostOf(batches[count].LengthBytes);
-            if (!Leaves(_reserveBytes / 4, count == 0 && IsIdle ? batches[0].LengthBytes : cost))
+            bool isOnlyWrite = count == 0 && IsIdle;
+            long neededBytes = isOnlyWrite ? batches[0].LengthBytes : cost;
+            if (!FitsAbove(_reserveBytes / 4, neededBytes))
             {
                 break;
             }
@@ -149,7 +161,7 @@ internal sealed class LogState
             SyncLatencyWindow.Add(completion.SyncMicroseconds);
         }
 
-        Reserved(completion.ReservedBytes, completion.IsPreallocating);
+        UpdateSpace(completion.ReservedBytes, completion.IsPreallocating);
         if (completion.Token.Value > _purgedAfter.Value)
         {
             LengthBytes = completion.LogBytes;
@@ -169,7 +181,7 @@ internal sealed class LogState
     /// Polls the free space. Each completed log write reports the free space, but no such reports arrive while the node
     /// refuses all writes.
     /// </summary>
-    public void RefreshSpace() => Reserved(_writer.ReservedBytes, _writer.IsPreallocating);
+    public void RefreshSpace() => UpdateSpace(_writer.ReservedBytes, _writer.IsPreallocating);
 
     /// <summary>
     /// The minimum number of log bytes that could be deleted after a new snapshot. One segment is subtracted from the
@@ -180,7 +192,7 @@ internal sealed class LogState
     /// <summary>
     /// The disk space that is free, or that the log holds and can give back, in bytes. The log always keeps a segment.
     /// </summary>
-    public long UsableBytes => _writer.FreeBytes + LengthBytes + _reservedBytes - _writer.SegmentBytes;
+    public long UsableBytes => _writer.FreeBytes + LengthBytes + _preallocatedBytes - _writer.SegmentBytes;
 
     /// <summary>
     /// Keeps this many bytes free for snapshots. If the disk is nearly full, the log also returns its unused space to
@@ -217,12 +229,13 @@ internal sealed class LogState
         _writer.RequestPurge(index, neededAfter);
     }
 
-    private bool Leaves(long reserveBytes, long bytes) => _reservedBytes - PendingBytes - bytes >= reserveBytes;
+    /// <summary>True if the given reserve is still free after the pending writes and this many more bytes.</summary>
+    private bool FitsAbove(long reserveBytes, long bytes) => _preallocatedBytes - PendingBytes - bytes >= reserveBytes;
 
-    private void Reserved(long bytes, bool makesSpace)
+    private void UpdateSpace(long bytes, bool isPreallocating)
     {
-        _reservedBytes = bytes;
-        IsPreallocating = makesSpace;
+        _preallocatedBytes = bytes;
+        IsPreallocating = isPreallocating;
         if (HasSpace)
         {
             _shortfallBytes = 0;

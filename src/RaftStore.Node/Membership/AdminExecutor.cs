@@ -16,6 +16,8 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc) : LoopComp
     private const int MaxTasks = 64;
 
     private readonly List<AdminTask> _tasks = [];
+
+    // The term in which this process started.
     private readonly long _termAtStart = context.Core.Term;
 
     public override long DueMs => _tasks.Count > 0 ? NextTick : Never;
@@ -125,11 +127,14 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc) : LoopComp
 
     private void Begin(AdminTask task)
     {
+        if (!context.IsLeader || context.Core.Term != task.Term)
+        {
+            End(task, outcome: null);
+            return;
+        }
+
         switch (task.Action)
         {
-            case var _ when !context.IsLeader || context.Core.Term != task.Term:
-                End(task, outcome: null);
-                break;
             case MembershipAction change:
                 HandleStart(task, context.Core.ChangeMembership(change.Change));
                 break;
@@ -185,25 +190,24 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc) : LoopComp
     private AdminOutcome? FindEarlierSuccess(AdminAction action)
     {
         Configuration members = context.Core.Configuration;
-        NodeId done = action is not MembershipAction { Change: var change }
-            ? NodeId.None
-            : change switch
-            {
-                LearnerAddition add => members
-                    .Members.LastOrDefault(member =>
-                        member.Id != add.Replaces
-                        && member.Name == add.Name
-                        && member.PeerAddress == add.PeerAddress
-                        && member.Instance == add.Instance
-                    )
-                    ?.Id
-                    ?? NodeId.None,
-                LearnerPromotion promote when members.IsVoter(promote.Id) => promote.Id,
-                MemberRemoval remove when members.WasRemoved(remove.Id) => remove.Id,
-                _ => NodeId.None,
-            };
+        MembershipChange? change = (action as MembershipAction)?.Change;
+        NodeId done = change switch
+        {
+            LearnerAddition add => FindAdded(add, members)?.Id ?? NodeId.None,
+            LearnerPromotion promote when members.IsVoter(promote.Id) => promote.Id,
+            MemberRemoval remove when members.WasRemoved(remove.Id) => remove.Id,
+            _ => NodeId.None,
+        };
         return done.IsNone ? null : new AdminOutcome(AdminResult.Done, done);
     }
+
+    private static Member? FindAdded(LearnerAddition add, Configuration members) =>
+        members.Members.LastOrDefault(member =>
+            member.Id != add.Replaces
+            && member.Name == add.Name
+            && member.PeerAddress == add.PeerAddress
+            && member.Instance == add.Instance
+        );
 
     /// <summary>A task's outcome; null if it is not finished.</summary>
     private AdminOutcome? OutcomeOf(AdminTask task) =>

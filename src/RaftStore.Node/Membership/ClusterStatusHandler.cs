@@ -89,10 +89,10 @@ internal sealed class ClusterStatusHandler(LoopContext context, PeerRpc rpc, App
             return new ClusterMemberView(
                 member,
                 isVoter,
-                false,
-                context.Core.DurableIndex,
+                IsCaughtUp: false,
+                MatchIndex: context.Core.DurableIndex,
                 context.Core.AppliedIndex,
-                0
+                LastContactMs: 0
             )
             {
                 Capacity = context.Core.Capacity,
@@ -123,6 +123,13 @@ internal sealed class ClusterStatusHandler(LoopContext context, PeerRpc rpc, App
             }
         }
 
-        return new ClusterMemberView(member, isVoter, false, -1, -1, -1);
+        return new ClusterMemberView(
+            member,
+            isVoter,
+            IsCaughtUp: false,
+            MatchIndex: -1,
+            AppliedIndex: -1,
+            LastContactMs: -1
+        );
     }
 }

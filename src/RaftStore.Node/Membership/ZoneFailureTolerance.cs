@@ -31,8 +31,8 @@ public sealed class ZoneFailureTolerance(IReadOnlyCollection<Member> voters, IRe
     /// null. Checks both the current voters and the voters after all pending learner promotions.
     /// </summary>
     public static string? WarningFor(Configuration before, Configuration after) =>
-        Compare(new(before.Voters, []), new(after.Voters, []), "After this change")
-        ?? Compare(AfterPromotions(before), AfterPromotions(after), "Once every new member votes");
+        WarnIfWorse(new(before.Voters, []), new(after.Voters, []), "After this change")
+        ?? WarnIfWorse(AfterPromotions(before), AfterPromotions(after), "Once every new member votes");
 
     /// <summary>The number of voters in a zone.</summary>
     public int VotersIn(string zone) => _all.Count(member => member.Zone == zone);
@@ -58,14 +58,15 @@ public sealed class ZoneFailureTolerance(IReadOnlyCollection<Member> voters, IRe
         {
             ([], []) => null,
             (_, []) => $"The cluster survives the loss of any one zone ({string.Join(", ", survived)}).",
-            ([], _) => $"The cluster does not survive the loss of zone {WithVoters(fatal)}.",
-            _ => $"The cluster survives the loss of zone {Either(survived)}, but not of zone {WithVoters(fatal)}.",
+            ([], _) => $"The cluster does not survive the loss of zone {DescribeZones(fatal)}.",
+            _ =>
+                $"The cluster survives the loss of zone {JoinWithOr(survived)}, but not of zone {DescribeZones(fatal)}.",
         };
         string[] fatalNow = [.. survived.Where(zone => !Survives(zone, isUp))];
         string now =
             fatalNow.Length == 0
                 ? ""
-                : $" Right now it does not survive the loss of zone {Either(fatalNow)}, because the leader cannot reach {Names(member => !isUp!(member.Id))}.";
+                : $" Right now it does not survive the loss of zone {JoinWithOr(fatalNow)}, because the leader cannot reach {Names(member => !isUp!(member.Id))}.";
         return verdict is null ? null : verdict + DescribeVotersWithoutZone() + now;
     }
 
@@ -84,7 +85,7 @@ public sealed class ZoneFailureTolerance(IReadOnlyCollection<Member> voters, IRe
         );
     }
 
-    private static string? Compare(ZoneFailureTolerance before, ZoneFailureTolerance after, string when)
+    private static string? WarnIfWorse(ZoneFailureTolerance before, ZoneFailureTolerance after, string when)
     {
         string[] fatal = [.. after.Zones.Where(zone => before.Survives(zone) && !after.Survives(zone))];
         return fatal.Length == 0
@@ -92,11 +93,11 @@ public sealed class ZoneFailureTolerance(IReadOnlyCollection<Member> voters, IRe
             : $"{when}, the cluster no longer survives the loss of zone {after.WithVoters(fatal)}.{after.DescribeVotersWithoutZone()} {Advice}";
     }
 
-    private static string Either(string[] items) =>
+    private static string JoinWithOr(string[] items) =>
         items.Length == 1 ? items[0] : $"{string.Join(", ", items[..^1])} or {items[^1]}";
 
-    private string WithVoters(string[] zones) =>
-        Either([.. zones.Select(zone => $"{zone} ({VotersIn(zone)} of {_all.Length} voters)")]);
+    private string DescribeZones(string[] zones) =>
+        JoinWithOr([.. zones.Select(zone => $"{zone} ({VotersIn(zone)} of {_all.Length} voters)")]);
 
     private string Names(Func<Member, bool> isNamed) =>
         string.Join(", ", _all.Where(isNamed).Select(member => member.Name));

@@ -20,9 +20,13 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
     private readonly List<ConfirmedReadBatch> _confirmed = [];
     private readonly RevisionWaiters _revisions = new(context);
     private readonly RetryDelay _retryDelay = new();
+
+    // A read moves from _waiting (no ReadIndex requested yet) to _pending (requested), and then to _confirmed.
     private WaiterList<ReadWaiter> _waiting = new();
     private WaiterList<ReadWaiter> _pending = new();
     private ReadId? _pendingId;
+
+    // The leader and the term of the last ReadIndex request.
     private (NodeId Leader, long Term) _asked;
 
     /// <summary>
@@ -55,6 +59,7 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
 
     private void Handle(ReadWaiter read)
     {
+        // A read that names a revision needs no ReadIndex. It only waits until that revision is applied.
         if (read.Revision > 0)
         {
             _revisions.Handle(read, applier.Store?.Current.Revision ?? 0);
@@ -150,10 +155,9 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
             return;
         }
 
-        WaiterList<ReadWaiter> group;
         if (_confirmed.Count < MaxConfirmedGroups)
         {
-            group = _pending;
+            WaiterList<ReadWaiter> group = _pending;
             _pending = new WaiterList<ReadWaiter>();
             _confirmed.Add(new ConfirmedReadBatch(read.Index, group));
             return;

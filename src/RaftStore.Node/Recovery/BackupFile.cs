@@ -33,7 +33,7 @@ public sealed record BackupFile(ClusterId Cluster, SnapshotMetadata Metadata, Kv
         {
             throw new DataDirectoryException(
                 path,
-                -1,
+                offsetBytes: -1,
                 $"the snapshot says that it ends at entry {reader.Metadata.LastIncluded}, but holds the state at entry {facts.AppliedIndex}"
             );
         }
@@ -76,7 +76,7 @@ public sealed record BackupFile(ClusterId Cluster, SnapshotMetadata Metadata, Kv
         }
         catch (FormatException exception)
         {
-            throw new DataDirectoryException(path, -1, exception.Message);
+            throw new DataDirectoryException(path, offsetBytes: -1, exception.Message);
         }
     }
 }

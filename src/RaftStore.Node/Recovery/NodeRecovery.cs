@@ -52,8 +52,8 @@ public static class NodeRecovery
             Keys = directory.Keys,
         };
 
-        // Nothing is written before the data is known to be supported and right, so an older build can still use a
-        // refused directory.
+        // Write nothing until the data is known to be supported and correct. If this build refuses the directory, an
+        // older build can then still use it.
         ReplaySink sink = replay.Intake with
         {
             BeforeOpening = tail =>
@@ -136,7 +136,7 @@ public static class NodeRecovery
         }
         catch (FormatException exception)
         {
-            throw new DataDirectoryException(snapshots.PathOf(file), -1, exception.Message);
+            throw new DataDirectoryException(snapshots.PathOf(file), offsetBytes: -1, exception.Message);
         }
     }
 
@@ -146,7 +146,7 @@ public static class NodeRecovery
         {
             throw new DataDirectoryException(
                 CheckpointFile.PathIn(directory.WalPath),
-                -1,
+                offsetBytes: -1,
                 $"{mismatch}. Acknowledged writes could be lost, so the node does not start. After an upgrade, start the previous version again and "
                     + "report this. Otherwise check the machine's memory, and see 'A replay differs' in docs/troubleshooting.md"
             );

@@ -87,7 +87,7 @@ public sealed record QuorumLossRecovery
         {
             throw new DataDirectoryException(
                 directory.Path,
-                -1,
+                offsetBytes: -1,
                 "this directory never belonged to a formed cluster, so there is nothing to recover"
             );
         }
@@ -158,12 +158,14 @@ public sealed record QuorumLossRecovery
                 {
                     foreach (Entry entry in batch)
                     {
-                        List(lost, entry);
+                        AddToListing(lost, entry);
                     }
                 },
                 directory.Keys
             );
             QuorumLossRecovery state = Finish(replay, salvaged.Log);
+
+            // A store has no rules version until its first command is applied.
             if (state.Store.Current.Rules == RulesVersion.None)
             {
                 throw new DataDirectoryException(
@@ -180,7 +182,7 @@ public sealed record QuorumLossRecovery
             };
         }
 
-        private static void List(List<DiscardedLogEntry> list, Entry entry)
+        private static void AddToListing(List<DiscardedLogEntry> list, Entry entry)
         {
             if (list.Count < MaxListed)
             {
@@ -254,9 +256,13 @@ public sealed record QuorumLossRecovery
 
         private void Skip(Entry entry)
         {
-            _skippedRequests +=
-                entry.Kind == EntryKind.Command && KvCommand.CheckRequest(entry.Payload) is null ? 1 : 0;
-            List(_skipped, entry);
+            bool isClientRequest = entry.Kind == EntryKind.Command && KvCommand.CheckRequest(entry.Payload) is null;
+            if (isClientRequest)
+            {
+                _skippedRequests++;
+            }
+
+            AddToListing(_skipped, entry);
         }
     }
 }

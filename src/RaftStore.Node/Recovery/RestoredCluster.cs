@@ -112,7 +112,7 @@ public sealed record RestoredCluster(ClusterId Cluster, string Name, string Peer
     /// <param name="founders">
     /// All members, if each of them gets a directory with the same state; null for this member alone.
     /// </param>
-    /// <param name="keys">Encrypt the snapshot; null for none.</param>
+    /// <param name="keys">The keys that encrypt the snapshot; null for no encryption.</param>
     /// <exception cref="DataDirectoryException">The directory is not empty.</exception>
     /// <exception cref="StorageIoException">
     /// The disk is full or failed. The partly written data directory is unusable and must be removed.
@@ -131,7 +131,7 @@ public sealed record RestoredCluster(ClusterId Cluster, string Name, string Peer
         {
             throw new DataDirectoryException(
                 path,
-                -1,
+                offsetBytes: -1,
                 $"the directory is not empty: it belongs to node {owner.Name} of cluster {owner.Cluster}"
             );
         }

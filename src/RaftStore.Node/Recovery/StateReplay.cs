@@ -33,7 +33,7 @@ internal sealed class StateReplay
         BaseClusterTimeMs = snapshot?.ClusterTimeMs ?? 0;
         BaseConfiguration = snapshot?.Configuration ?? initialMembers;
         Intake = new ReplaySink(Apply, (number, count) =>
-            report?.Invoke(new RecoveryProgress(RecoveryStage.Log, number - 1, count))
+            report?.Invoke(new RecoveryProgress(RecoveryStage.Log, Done: number - 1, Total: count))
         );
     }
 
@@ -63,7 +63,9 @@ internal sealed class StateReplay
     /// <summary>The entry and state hash that the previous run recorded.</summary>
     public Checkpoint Checkpoint { get; init; }
 
-    /// <summary>The keys, one of which may conceal the hash of the <see cref="Checkpoint"/>.</summary>
+    /// <summary>
+    /// The encryption keys. The hash in the <see cref="Checkpoint"/> may be concealed with one of them.
+    /// </summary>
     public DataKeys Keys { get; init; } = DataKeys.None;
 
     /// <summary>The index of the first entry to skip, and the callback that receives each skipped entry.</summary>
@@ -83,6 +85,7 @@ internal sealed class StateReplay
     /// <param name="tail">The batches that are not applied yet.</param>
     public void ApplyUpToCheckpoint(List<EntryBatch> tail)
     {
+        // If no batch ends at the checkpoint, the count is 0.
         int count = tail.FindIndex(batch => batch.Last == Checkpoint.Entry) + 1;
         tail[..count].ForEach(Apply);
     }

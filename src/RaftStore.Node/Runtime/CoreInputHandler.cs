@@ -15,6 +15,11 @@ internal sealed class CoreInputHandler(
     SnapshotScheduler snapshots
 ) : LoopComponent
 {
+    // A quarantined node takes no snapshots, so its log keeps growing. It reports a full log, and later drops new
+    // entries, at these multiples of the length at which a snapshot becomes due.
+    private const int LogFullFactor = 2;
+    private const int DropEntriesFactor = 3;
+
     private readonly RaftNode _core = context.Core;
 
     /// <summary>
@@ -46,13 +51,13 @@ internal sealed class CoreInputHandler(
 
         // A quarantined node takes no snapshot. Once one is overdue, its log counts as full until the leader has sent
         // its own.
-        bool needsSnapshot = IsOverdue(2);
+        bool needsSnapshot = IsSnapshotOverdue(LogFullFactor);
         context.NeededSnapshotIndex = needsSnapshot ? snapshots.LatestIndex + 1 : 0;
         _core.Capacity = new Capacity(log.HasSpace && !needsSnapshot, !context.IsLowOnMemory);
         _core.Tick(context.NowMs);
     }
 
-    private bool IsOverdue(int factor) => context.Divergence is not null && snapshots.IsLogLong(factor);
+    private bool IsSnapshotOverdue(int factor) => context.Divergence is not null && snapshots.IsLogLong(factor);
 
     private void Handle(AppendEntries append)
     {
@@ -62,7 +67,7 @@ internal sealed class CoreInputHandler(
             return;
         }
 
-        int count = HasTooMuchToApply || IsOverdue(3) ? 0 : log.CountThatFits(append.Batches);
+        int count = HasTooMuchToApply || IsSnapshotOverdue(DropEntriesFactor) ? 0 : log.CountThatFits(append.Batches);
         if (count == 0)
         {
             // Drop the new entries, because the log is full or too many entries are waiting to be applied. The

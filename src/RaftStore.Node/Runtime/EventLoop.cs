@@ -26,6 +26,8 @@ internal sealed class EventLoop
     private readonly LoopComponent[] _ordered;
     private readonly InputRouter _router;
     private long _nextTickMs;
+
+    // The end of the planned sleep; long.MinValue if none is planned.
     private long _wakeMs = long.MinValue;
 
     public EventLoop(LoopContext context, LoopComponents components)
@@ -94,6 +96,8 @@ internal sealed class EventLoop
         CatchUp(nowMs);
         _context.NowMs = Math.Max(_context.NowMs, nowMs);
         bool worked = TakeInputs();
+
+        // Read the clock again, so that the time is not older than any input.
         _context.NowMs = Math.Max(_context.NowMs, clock?.NowMs ?? nowMs);
         Tick();
         foreach (LoopComponent component in _ordered)
@@ -145,8 +149,9 @@ internal sealed class EventLoop
     }
 
     /// <summary>
-    /// Runs the ticks of a planned sleep, so that the inputs meet a current clock. Time beyond the plan is a stall.
-    /// After a stall, the inputs come first: a waiting heartbeat must prevent an election.
+    /// Runs the ticks of a planned sleep, so that the core's clock is current when the inputs are handled. If the loop
+    /// wakes later than planned, it has stalled, and the ticks of that extra time are not run here. After a stall, the
+    /// inputs come first: a waiting heartbeat must prevent an election.
     /// </summary>
     private void CatchUp(long nowMs)
     {

@@ -62,8 +62,9 @@ internal sealed class LoopComponents
         context.Core.CanHoldStore = quota.CanHoldStore;
         LeaseRenewals renewals = new(context, CreateProposer(), Applier);
 
-        // The event loop calls the components in the order of the list below.
         AdminRouter router = new(context, leaderless, _rpc, admin);
+
+        // The event loop calls the components in the order of the list below.
         InOrder =
         [
             new LostFilesMonitor(context, start.Log.Files),

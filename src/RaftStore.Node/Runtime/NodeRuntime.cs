@@ -68,12 +68,17 @@ public sealed class NodeRuntime : IDisposable
         _replica = replica;
         _log = log;
         _supervisor = supervisor;
+
+        // These two callbacks make a worker thread sleep. They throw as soon as the node stops.
         _replica.SnapshotWorker.WaitUntil = timeMs =>
         {
             long waitMs = Math.Max(0, timeMs - _clock.NowMs);
-            return !_workersStopped.Wait(TimeSpan.FromMilliseconds(waitMs))
-                ? _clock.NowMs
-                : throw new OperationCanceledException("The node is stopping; its snapshot was not finished.");
+            if (_workersStopped.Wait(TimeSpan.FromMilliseconds(waitMs)))
+            {
+                throw new OperationCanceledException("The node is stopping; its snapshot was not finished.");
+            }
+
+            return _clock.NowMs;
         };
         _log.Files?.Pause = () =>
         {
@@ -138,7 +143,7 @@ public sealed class NodeRuntime : IDisposable
         while (_replica.Waiters > 0 && !IsFatal && _supervisor.NowMs < deadlineMs)
         {
             // This wait happens only at shutdown, so polling is good enough.
-            _workersStopped.Wait(1);
+            _workersStopped.Wait(millisecondsTimeout: 1);
         }
 
         StopWorkers();
@@ -152,7 +157,7 @@ public sealed class NodeRuntime : IDisposable
     /// <inheritdoc/>
     public void Dispose()
     {
-        Stop(0);
+        Stop(timeoutMs: 0);
         _workersStopped.Dispose();
     }
 
@@ -220,8 +225,8 @@ public sealed class NodeRuntime : IDisposable
         }
     }
 
-    // A clock that an injected fault slows down may recover during the sleep, so only a fast clock changes the sleep's
-    // length.
+    // Converts the planned sleep to real time. An injected fault may change the speed of the node's clock. A fast clock
+    // shortens the sleep. A slow clock does not lengthen it, because the fault may end during the sleep.
     private int SleepMs() =>
         (int)Math.Ceiling(Math.Max(0, _replica.PlanSleep() - _clock.NowMs) / Math.Max(1, _clock.Factor));
 
@@ -239,6 +244,7 @@ public sealed class NodeRuntime : IDisposable
     {
         while (!IsFatal)
         {
+            // Read the flag first, so that the last pass sees every write that the event loop has queued.
             bool isLast = _isLoopOver;
             StallLog();
             if (_log.RunOnce() is { } completion)

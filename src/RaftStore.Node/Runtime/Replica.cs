@@ -164,7 +164,7 @@ public sealed class Replica
         ContinuationThread resumeOn = ContinuationThread.ThreadPool
     )
     {
-        if (revision <= View?.Revision)
+        if (View is { } view && revision <= view.Revision)
         {
             return ValueTask.FromResult(Status.Divergence is null ? RefusalReason.None : RefusalReason.Diverged);
         }
@@ -326,7 +326,7 @@ public sealed class Replica
         Wake();
     }
 
-    /// <summary>Ends the event loop's sleep, because something that its plan relied on has changed.</summary>
+    /// <summary>Ends the event loop's sleep, so that it plans its next wake-up again.</summary>
     public void Wake() => _inputs.AddEvent(new WakeInput());
 
     /// <summary>
@@ -394,6 +394,7 @@ public sealed class Replica
     /// </summary>
     internal void AbandonWaiters() => _loop.Stop();
 
+    /// <param name="revision">The revision to wait for; 0 for a linearizable read, which waits for a ReadIndex.</param>
     private ValueTask<RefusalReason> EnqueueRead(
         long revision,
         long deadlineMs,
@@ -455,10 +456,10 @@ public sealed class Replica
             .. status.Configuration.Members.Select(member => new ClusterMemberView(
                 member,
                 status.Configuration.IsVoter(member.Id),
-                false,
-                -1,
-                -1,
-                -1
+                IsCaughtUp: false,
+                MatchIndex: -1,
+                AppliedIndex: -1,
+                LastContactMs: -1
             )),
         ];
         return new ClusterView(FromLeader: false, status.Leader, status.Term, status.CommitIndex, members);

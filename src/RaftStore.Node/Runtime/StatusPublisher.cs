@@ -19,6 +19,8 @@ internal sealed class StatusPublisher
     private readonly LogState _log;
     private readonly SnapshotScheduler _snapshots;
     private volatile ReplicaStatus _status;
+
+    // What UpdateCounters saw last.
     private NodeId _leader;
     private long _leaderTerm;
     private RaftRole _role;
@@ -31,7 +33,7 @@ internal sealed class StatusPublisher
         _log = log;
         _snapshots = snapshots;
         Changes = new ChangeSignal(context.Options.Time);
-        _status = Make();
+        _status = BuildStatus();
     }
 
     public ReplicaStatus Status => _status;
@@ -45,10 +47,12 @@ internal sealed class StatusPublisher
     /// <summary>Publishes the node's status if it has changed.</summary>
     public void Publish()
     {
-        Count();
+        UpdateCounters();
         ReplicaStatus old = _status;
         RaftNode core = _context.Core;
         long freshAsOfMs = FreshAsOfMs();
+
+        // A change of progress publishes a new status. A change of state also wakes the waiters.
         bool hasSameProgress =
             old.CommitIndex == core.CommitIndex
             && old.DurableIndex == core.DurableIndex
@@ -81,11 +85,11 @@ internal sealed class StatusPublisher
             && ReferenceEquals(old.RepairedFiles, _context.RepairedFiles)
             && old.HasDiskAlarm == HasDiskAlarm()
             && old.DiskCompactedRevision == _context.DiskCompactedRevision
-            && old.HasMemory != _context.IsLowOnMemory
+            && old.HasMemory == !_context.IsLowOnMemory
             && old.SmallMembers == _context.SmallMembers;
         if (!hasSameState || !hasSameProgress)
         {
-            _status = Make();
+            _status = BuildStatus();
             if (!ReferenceEquals(old.Configuration, core.Configuration))
             {
                 _context.Outbox.Follow(core.Configuration);
@@ -98,7 +102,7 @@ internal sealed class StatusPublisher
         }
     }
 
-    private ReplicaStatus Make()
+    private ReplicaStatus BuildStatus()
     {
         RaftNode core = _context.Core;
         return new ReplicaStatus
@@ -155,10 +159,13 @@ internal sealed class StatusPublisher
     private bool HasDiskAlarm() =>
         !_log.HasSpace || !_context.Core.HasCapacityOnMajority || _context.DiskRefusalMs > _context.NowMs - DiskAlarmMs;
 
-    private long FreshAsOfMs() =>
-        _context.Core.StalenessMs(_context.NowMs) is >= 0 and long staleness ? _context.NowMs - staleness : -1;
+    private long FreshAsOfMs()
+    {
+        long stalenessMs = _context.Core.StalenessMs(_context.NowMs);
+        return stalenessMs >= 0 ? _context.NowMs - stalenessMs : -1;
+    }
 
-    private void Count()
+    private void UpdateCounters()
     {
         RaftNode core = _context.Core;
         if (core.Leader != _leader)
@@ -181,10 +188,12 @@ internal sealed class StatusPublisher
 
         if (core.Role != _role)
         {
-            _context.Counters.Campaigns +=
-                core.Role == RaftRole.Candidate || (core.Role == RaftRole.Leader && _role != RaftRole.Candidate)
-                    ? 1
-                    : 0;
+            // A campaign also counts if it began and was won between two calls.
+            if (core.Role == RaftRole.Candidate || (core.Role == RaftRole.Leader && _role != RaftRole.Candidate))
+            {
+                _context.Counters.Campaigns++;
+            }
+
             _role = core.Role;
         }
     }

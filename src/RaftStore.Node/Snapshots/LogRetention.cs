@@ -12,7 +12,10 @@ internal sealed class LogRetention(LoopContext context, LogState log)
     // entries, even if its match index is still lower. The dictionary stays small, because the NeededAfter method
     // deletes members that have left the cluster.
     private readonly Dictionary<NodeId, long> _installed = [];
+
+    // The last indexes that the two newest snapshots cover.
     private (long Previous, long Newest) _snapshots;
+
     private long _releasedAfter;
     private long _nextReleaseMs;
 
@@ -85,17 +88,17 @@ internal sealed class LogRetention(LoopContext context, LogState log)
 
         foreach (MemberProgress member in members)
         {
-            long has = InTransfer.TryGetValue(member.Id, out long coming)
-                ? coming
+            long heldIndex = InTransfer.TryGetValue(member.Id, out long snapshotIndex)
+                ? snapshotIndex
                 : Math.Max(member.MatchIndex, _installed.GetValueOrDefault(member.Id));
 
             // Retain no entries for a read replica that is suspended or has fallen behind the previous snapshot.
             bool isGivenUp =
                 context.Core.Configuration.IsReadReplica(member.Id)
-                && (member.IsSuspended || has < _snapshots.Previous);
-            if (has >= log.BaseIndex && !isGivenUp)
+                && (member.IsSuspended || heldIndex < _snapshots.Previous);
+            if (heldIndex >= log.BaseIndex && !isGivenUp)
             {
-                index = Math.Min(index, has);
+                index = Math.Min(index, heldIndex);
             }
         }
 

@@ -58,12 +58,13 @@ internal sealed class SnapshotDispatcher(
             return;
         }
 
-        // The state must also be smaller than the replica's own. Otherwise a replica that lacks memory for another
-        // reason would get snapshots without end.
+        // The state must be below 7/8 of the replica's quota, and also of the replica's own state. Otherwise a replica
+        // that lacks memory for another reason would get snapshots without end.
         long fittingBytes = Math.Min(report.MemoryQuotaBytes, report.UsedBytes) / 8 * 7;
         if (
             context.Core.Configuration.IsReadReplica(report.From)
-            && applier.Store?.Current.UsedBytes < fittingBytes
+            && applier.Store is { } store
+            && store.Current.UsedBytes < fittingBytes
             && scheduler.CanProvideCurrent
         )
         {

@@ -64,7 +64,7 @@ internal sealed class SnapshotLoader(SnapshotStore store, int pieceBytes, InputQ
         }
         catch (FormatException exception)
         {
-            throw new DataDirectoryException(store.PathOf(store.Latest!), -1, exception.Message);
+            throw new DataDirectoryException(store.PathOf(store.Latest!), offsetBytes: -1, exception.Message);
         }
 
         if (_reader.DoneBytes - _reportedBytes >= ReportBytes)

@@ -10,21 +10,22 @@ namespace RaftStore.Node.Snapshots;
 /// Snapshot thread only.</summary>
 internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, InputQueue inputs)
 {
-    private InstallSnapshot? _checked;
+    // The last chunk of a snapshot that is complete but not verified yet; null if there is no such snapshot.
+    private InstallSnapshot? _lastChunk;
     private IncrementalSnapshotReader? _reader;
-    private bool _isUndecided;
+    private bool _awaitsLoadDecision;
 
     /// <summary>
     /// True if a received snapshot can be checked now. A new snapshot is not checked until the event loop has decided
     /// whether to load the previous snapshot. Without this wait, the new snapshot could replace a file that the node is
     /// about to load.
     /// </summary>
-    public bool CanCheck => _checked is not null && !_isUndecided;
+    public bool CanCheck => _lastChunk is not null && !_awaitsLoadDecision;
 
     /// <summary>Handles a chunk, and reports how much of the file is complete.</summary>
     public void Handle(InstallSnapshot chunk)
     {
-        if (_checked is InstallSnapshot whole)
+        if (_lastChunk is InstallSnapshot whole)
         {
             if (whole.Snapshot.LastIncluded == chunk.Snapshot.LastIncluded)
             {
@@ -34,7 +35,7 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
             return;
         }
 
-        if (chunk.Snapshot.LastIncluded.Index <= store.Latest?.Metadata.LastIncluded.Index)
+        if (store.Latest is { } latest && chunk.Snapshot.LastIncluded.Index <= latest.Metadata.LastIncluded.Index)
         {
             // The chunk belongs to a snapshot that is already complete. The sender gets its acknowledgement once the
             // snapshot is installed.
@@ -72,7 +73,7 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
     /// </summary>
     public void CheckNext()
     {
-        InstallSnapshot whole = _checked!;
+        InstallSnapshot whole = _lastChunk!;
         try
         {
             if (_reader!.ReadNext())
@@ -80,7 +81,7 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
                 _reader.Loader.Check();
                 EndChecking();
                 store.CompleteReceived(whole.Snapshot);
-                _isUndecided = true;
+                _awaitsLoadDecision = true;
                 inputs.AddEvent(new SnapshotReceivedEvent(whole.From, whole.Term, whole.Snapshot));
             }
         }
@@ -99,7 +100,7 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
     /// Records that the event loop has decided whether to load the last snapshot. The next snapshot is not checked
     /// while the last snapshot is still being loaded.
     /// </summary>
-    public void Decided() => _isUndecided = false;
+    public void Decided() => _awaitsLoadDecision = false;
 
     private void BeginChecking(InstallSnapshot last)
     {
@@ -117,14 +118,14 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
             return;
         }
 
-        _checked = last;
+        _lastChunk = last;
     }
 
     private void EndChecking()
     {
         _reader?.Close();
         _reader = null;
-        _checked = null;
+        _lastChunk = null;
     }
 
     /// <summary>
@@ -142,7 +143,7 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
                 (damage as DataDirectoryException)?.Diagnosis ?? damage.Message
             )
         );
-        Report(chunk, 0);
+        Report(chunk, nextOffset: 0);
     }
 
     private void Report(InstallSnapshot chunk, long nextOffset, bool isChecking = false) =>

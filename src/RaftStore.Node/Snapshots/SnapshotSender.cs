@@ -41,19 +41,32 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
     private readonly Queue<long> _probes = new();
 
     private long _nextOffset;
+
+    // The offset in the follower's last response. It goes back if the follower discards what it has received.
     private long _ackedOffset;
+
+    // The start of the window: the highest acknowledged offset since the last resend.
     private long _heldOffset;
 
     // The highest offset that the follower ever acknowledged. Data that is discarded and resent does not count as
     // progress.
     private long _maxHeldOffset;
+
     private long _lastAckMs = nowMs;
     private long _lastProgressMs = nowMs;
     private long _probeAtMs = nowMs + ProbeMs;
     private long _probeDelayMs = ProbeMs;
+
+    // True if the next chunk is a probe.
     private bool _isProbing;
+
+    // True from a resend until the next progress or probe. Meanwhile, a repeated offset does not count as a loss.
     private bool _isResent;
+
+    // True if a chunk seems lost, so the next tick resends.
     private bool _isLost;
+
+    // True while the follower has the complete file but has not installed it yet.
     private bool _isChecking;
 
     /// <summary>Chunks in flight. Half a MiB fills a link of 4 Gbit/s with a round trip of 1 ms.</summary>
@@ -110,7 +123,8 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
         {
             _probes.Enqueue(_nextOffset);
             _probeDelayMs = Math.Min(2 * _probeDelayMs, MaxProbeMs);
-            _isProbing = _isResent = false;
+            _isProbing = false;
+            _isResent = false;
         }
         else
         {
@@ -145,8 +159,9 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
 
         // If the follower acknowledges the same offset twice, a chunk may be lost. A repeated offset does not prove a
         // loss: it may be a late response to an earlier probe, or to a chunk that was already resent.
-        bool isExplained = _probes.TryDequeue(out long sentBefore) && _ackedOffset >= Math.Max(sentBefore, _heldOffset);
-        _isLost |= !isExplained && !_isResent && !isChecking;
+        bool isProbeWithoutGap =
+            _probes.TryDequeue(out long sentBefore) && _ackedOffset >= Math.Max(sentBefore, _heldOffset);
+        _isLost |= !isProbeWithoutGap && !_isResent && !isChecking;
     }
 
     /// <summary>Resends lost chunks, and probes a follower that has stopped responding.</summary>
@@ -169,7 +184,8 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
         _heldOffset = _ackedOffset;
         _nextOffset = _ackedOffset;
         _probes.Clear();
-        _isProbing = _isLost = false;
+        _isProbing = false;
+        _isLost = false;
         _isResent = true;
         _probeAtMs = nowMs + ProbeMs;
     }

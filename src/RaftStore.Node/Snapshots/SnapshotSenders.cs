@@ -49,7 +49,8 @@ internal sealed class SnapshotSenders(
 
     public void Handle(ChunkAckJob job, long nowMs)
     {
-        (InstallSnapshotResponse response, _areWritesWaiting) = job;
+        InstallSnapshotResponse response = job.Response;
+        _areWritesWaiting = job.AreWritesWaiting;
         int index = _sends.FindIndex(send =>
             send.Peer == response.From && send.File.Metadata.LastIncluded == response.LastIncluded
         );
@@ -78,6 +79,7 @@ internal sealed class SnapshotSenders(
     {
         try
         {
+            // Reading a block verifies it, and throws if it is damaged.
             using SnapshotFileReader content = store.OpenContent(refused.File);
             while (!content.ReadBlock().IsEmpty) { }
 
@@ -103,7 +105,7 @@ internal sealed class SnapshotSenders(
 
     /// <summary>
     /// Call this after a new snapshot is written. Deletes the older snapshots that are not being sent. If the new file
-    /// has taken the name of one with an old key, the transfers of that one end.
+    /// has replaced a file of the same name with an old encryption key, the transfers of that file end.
     /// </summary>
     public void SnapshotWritten()
     {
@@ -135,8 +137,8 @@ internal sealed class SnapshotSenders(
         bool skipsReadReplicas = _sends.Exists(send => send is { CanSend: true, IsForReadReplica: false });
         for (int tried = 0; tried < _sends.Count && rate.IsOpen(nowMs); tried++)
         {
-            SnapshotSender send = _sends[_turn++ % _sends.Count];
-            _turn %= _sends.Count;
+            SnapshotSender send = _sends[_turn % _sends.Count];
+            _turn = (_turn + 1) % _sends.Count;
             if (send.CanSend && !(skipsReadReplicas && send.IsForReadReplica))
             {
                 SendChunk(send, nowMs);

@@ -145,10 +145,14 @@ public sealed class SnapshotWorker
     {
         lock (_gate)
         {
-            if (job is StoreChunkJob && ++_waitingChunks > MaxChunks)
+            if (job is StoreChunkJob)
             {
-                _waitingChunks--;
-                return false;
+                if (_waitingChunks >= MaxChunks)
+                {
+                    return false;
+                }
+
+                _waitingChunks++;
             }
 
             _jobs.Enqueue(job);
@@ -182,6 +186,7 @@ public sealed class SnapshotWorker
         }
     }
 
+    /// <summary>Loads or checks the next piece of a received snapshot. Returns false if there is none.</summary>
     private bool ReadNext()
     {
         if (_loader.IsInProgress)
@@ -196,6 +201,8 @@ public sealed class SnapshotWorker
         }
 
         _receiver.CheckNext();
+
+        // Once the check has ended, the received file may be the newest snapshot.
         if (!_receiver.CanCheck)
         {
             _senders.SnapshotWritten();

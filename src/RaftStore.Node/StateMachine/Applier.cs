@@ -41,6 +41,9 @@ internal sealed class Applier
     /// </summary>
     private const int SlowEntryUs = 1_000_000;
 
+    /// <summary>How many versions to free or move before checking the clock again.</summary>
+    private const int ReclaimedAtOnce = VersionsAtOnce / 4;
+
     private readonly LoopContext _context;
     private readonly RaftNode _core;
     private readonly WritePath _writes;
@@ -104,9 +107,9 @@ internal sealed class Applier
     public long ClusterTimeMs { get; private set; }
 
     /// <summary>True if there is something to apply, or memory to reclaim.</summary>
-    public bool HasWork => CanApply || (_batch is null && _store?.Reclaim(0, IsMemoryShort) == true);
+    public bool HasWork => CanApply || (_batch is null && _store?.Reclaim(maxVersions: 0, IsMemoryShort) == true);
 
-    /// <summary>True if the store is close to its memory limit.</summary>
+    /// <summary>True if the store uses more than 15/16 of its memory limit.</summary>
     public bool IsMemoryShort => _store?.MemoryBytes > _context.Options.MaxStoreBytes / 16 * 15;
 
     private bool CanApply =>
@@ -118,7 +121,7 @@ internal sealed class Applier
     /// </summary>
     private bool MustReclaim =>
         _store!.MemoryBytes > _context.Options.MaxStoreBytes
-        && (_store.HasGarbage || _store.Reclaim(0, isMemoryShort: true));
+        && (_store.HasGarbage || _store.Reclaim(maxVersions: 0, isMemoryShort: true));
 
     /// <summary>
     /// Applies the next entries for at most <see cref="SliceUs"/>. Each batch becomes visible atomically, before its
@@ -137,13 +140,15 @@ internal sealed class Applier
         }
 
         EntryId before = Last;
-        long startUs = _microseconds();
-        long endUs = startUs + SliceUs;
+        long sliceStartUs = _microseconds();
+        long startUs = sliceStartUs;
+        long endUs = sliceStartUs + SliceUs;
 
         // If a batch spans several iterations, make it visible as soon as it is applied. Readers should not also have
         // to wait for the next batch, which may be just as slow to apply.
         bool isOverdue = _batch is not null;
-        for (bool isTimeOver = false; !isTimeOver && Next() is { } batch && TryFinish(batch, endUs); )
+        bool isTimeOver = false;
+        while (!isTimeOver && CurrentOrNextBatch() is { } batch && TryFinish(batch, endUs))
         {
             _batch = null;
             _done = batch.Last;
@@ -164,7 +169,7 @@ internal sealed class Applier
 
         long nowUs = _microseconds();
         _appliedUs += nowUs - startUs;
-        _counters.ApplyTimeUs += nowUs - (endUs - SliceUs);
+        _counters.ApplyTimeUs += nowUs - sliceStartUs;
         return isReplaced || Last != before;
     }
 
@@ -226,24 +231,25 @@ internal sealed class Applier
         {
             _nextReaderCheckMs = _context.NowMs + KvStore.ReaderCheckIntervalMs;
 
-            // Readers give way a little before applying must wait for them.
-            store.CheckReaders(store.MemoryBytes > _context.Options.MaxStoreBytes / 32 * 31);
+            // Readers can pin compacted versions. Expire such readers at 31/32 of the memory limit, shortly before
+            // applying would have to wait for that memory.
+            store.CheckReaders(isMemoryShort: store.MemoryBytes > _context.Options.MaxStoreBytes / 32 * 31);
         }
     }
 
     /// <summary>Frees the memory of dropped versions. Call this only between two batches.</summary>
     private void Reclaim()
     {
-        if (_store?.Reclaim(VersionsAtOnce / 4, IsMemoryShort) == true)
+        if (_store?.Reclaim(ReclaimedAtOnce, IsMemoryShort) == true)
         {
             long endUs = _microseconds() + (MustReclaim ? SliceUs : Math.Clamp(2 * _appliedUs, MinReclaimUs, SliceUs));
-            while (_store.Reclaim(VersionsAtOnce / 4, IsMemoryShort) && _microseconds() < endUs) { }
+            while (_store.Reclaim(ReclaimedAtOnce, IsMemoryShort) && _microseconds() < endUs) { }
         }
 
         _appliedUs = 0;
     }
 
-    private EntryBatch? Next()
+    private EntryBatch? CurrentOrNextBatch()
     {
         if (_batch is null && CanApply && _core.NextToApply(_done.Index) is { } next)
         {
@@ -312,11 +318,13 @@ internal sealed class Applier
 
     private void ReportIfSlow(Entry entry)
     {
-        if (
-            _context.Options.Observer is { } observer
-            && _microseconds() - _entryStartUs is >= SlowEntryUs and long tookUs
-            && entry.Kind == EntryKind.Command
-        )
+        if (_context.Options.Observer is not { } observer)
+        {
+            return;
+        }
+
+        long tookUs = _microseconds() - _entryStartUs;
+        if (tookUs >= SlowEntryUs && entry.Kind == EntryKind.Command)
         {
             string? account = _store!.Current.Table<AuthView>().Find(KvCommand.AccountOf(entry.Payload))?.Name;
             observer.SlowEntryApplied(entry.Id.Index, account, TimeSpan.FromMicroseconds(tookUs));

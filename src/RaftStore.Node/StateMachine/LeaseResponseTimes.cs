@@ -22,8 +22,8 @@ internal sealed class LeaseResponseTimes(LoopContext context) : LoopComponent
     private const int MaxWaitMs = 5000;
 
     /// <summary>
-    /// The limit of each collection. Half as many records cover at least 13 minutes, and a longer TTL hardly notices a
-    /// late response.
+    /// The maximum number of pending responses, and of records. At the limit, the older half of the records is dropped.
+    /// The rest cover at least 13 minutes, and a late response hardly matters to a longer TTL.
     /// </summary>
     private const int MaxCount = 16_384;
 
@@ -45,7 +45,8 @@ internal sealed class LeaseResponseTimes(LoopContext context) : LoopComponent
         PendingResponse response = new(origin, batch.LastIndex, batch.ClusterTimeMs);
         if (context.IsLeader && response != _newest && _pending.Count < MaxCount)
         {
-            _pending.Enqueue((_newest = response, context.NowMs));
+            _newest = response;
+            _pending.Enqueue((response, context.NowMs));
         }
         else if (
             !context.IsLeader
@@ -62,6 +63,8 @@ internal sealed class LeaseResponseTimes(LoopContext context) : LoopComponent
     /// <summary>True if a lease's TTL has passed since the response to its last renewal.</summary>
     public bool HasLivedItsTtl(KvLease lease)
     {
+        // Find the last record at or before the renewal. Without an exact match, the search returns the complement of
+        // the next record's position.
         int found = _proposedMs.BinarySearch(lease.RenewedMs);
         int record = found >= 0 ? found : ~found - 1;
         return record < 0 || context.NowMs - _respondedMs[record] >= lease.TtlMs;
@@ -79,6 +82,8 @@ internal sealed class LeaseResponseTimes(LoopContext context) : LoopComponent
             _pending.Dequeue();
         }
 
+        // A response is sent once both this node and the member that forwarded the entry have applied it. Core.Progress
+        // builds a list, so it is read at most once.
         bool IsSent(PendingResponse response) =>
             context.Core.AppliedIndex >= response.Index
             && (

@@ -6,16 +6,19 @@ public enum JobKind
     /// <summary>Raft's state, the log or the store may be wrong, or the node cannot start. The node stops.</summary>
     Critical,
 
-    /// <summary>Work for one request, stream or connection. Only that ends.</summary>
+    /// <summary>Work for one request, stream or connection. A failure ends only that one.</summary>
     Client,
 
     /// <summary>
-    /// Work for many clients. It ends their waits or streams, so that none misses anything. The next client starts it
-    /// again.
+    /// Work for many clients. A failure ends their waits or streams, so that no client misses anything. The next client
+    /// starts the job again.
     /// </summary>
     Shared,
 
-    /// <summary>A side job. It starts again after a growing pause, with its last good state.</summary>
+    /// <summary>
+    /// Background work that the node can run without for a while. It starts again after a growing pause, with its last
+    /// good state.
+    /// </summary>
     Side,
 }
 

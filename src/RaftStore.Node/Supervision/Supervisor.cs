@@ -113,6 +113,7 @@ public sealed class Supervisor
         {
             while (!TryRun(job, run, onFailure))
             {
+                // Only a side job starts again. The wait is its pause, and returns true if the node is stopping.
                 if (job.Kind != JobKind.Side || _stopping.Task.Wait(PauseMsOf(job)))
                 {
                     return;
@@ -154,7 +155,7 @@ public sealed class Supervisor
     public void Post(Job job, Action run) =>
         ThreadPool.UnsafeQueueUserWorkItem(work => TryRun(job, work), run, preferLocal: true);
 
-    /// <summary>Runs a job once on this thread, which belongs to somebody else.</summary>
+    /// <summary>Runs a job once on the calling thread.</summary>
     /// <returns>False if the job has thrown.</returns>
     public bool TryRun(Job job, Action run, Action<Exception>? onFailure = null)
     {
@@ -214,8 +215,8 @@ public sealed class Supervisor
     }
 
     /// <summary>
-    /// From now on, no job starts again, and a cancellation is an ordinary ending for all. Each job's owner still has
-    /// to end it.
+    /// From now on, no job starts again, and a cancelled job does not count as failed. This method stops no job: each
+    /// job's owner does that.
     /// </summary>
     public void BeginShutdown() => _stopping.TrySetResult();
 
@@ -296,6 +297,8 @@ public sealed class Supervisor
             return false;
         }
 
+        // Wait for the end of the pause or for the shutdown, whichever comes first. The timeout's exception is
+        // suppressed.
         Task pause = _stopping.Task.WaitAsync(TimeSpan.FromMilliseconds(PauseMsOf(job)), _time);
         await pause.ConfigureAwait(
             ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext

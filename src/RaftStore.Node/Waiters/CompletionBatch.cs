@@ -22,8 +22,8 @@ internal enum ContinuationMode
 internal sealed class CompletionBatch
 {
     /// <summary>
-    /// Building this many responses takes the event loop no longer than waking a thread for them. Under load there are
-    /// more, and the loop builds none.
+    /// The maximum number of continuations that run on the event loop in one iteration. Running this many takes no
+    /// longer than waking a thread for them. If there are more, all of them go to the thread pool.
     /// </summary>
     public const int MaxInline = 4;
 
@@ -80,8 +80,9 @@ internal sealed class CompletionBatch
 
     private void AddToWorkItem(IPendingContinuation completion)
     {
-        WorkItem item = _current ??= _pool.TryDequeue(out WorkItem? kept) ? kept : new WorkItem(_pool);
-        if (item.Add(completion) == WorkItemLength)
+        _current ??= _pool.TryDequeue(out WorkItem? kept) ? kept : new WorkItem(_pool);
+        int count = _current.Add(completion);
+        if (count == WorkItemLength)
         {
             Flush();
         }

@@ -16,8 +16,11 @@ internal sealed class TimerWheel
     /// </summary>
     private const int SlotCount = 512;
 
+    // The two ends of each slot's linked list of waiters.
     private readonly Waiter?[] _first = new Waiter?[SlotCount];
     private readonly Waiter?[] _last = new Waiter?[SlotCount];
+
+    // The time of the last advance, in slot lengths. Its remainder by SlotCount is the current slot.
     private long _slotNumber;
 
     /// <summary>Creates an empty wheel at <paramref name="nowMs"/>.</summary>

@@ -43,6 +43,8 @@ internal sealed class ForwardDeduplicator
 
     private readonly List<long> _terms = [];
     private readonly List<SeenRequestIdWindow> _senders = [];
+
+    // Counts the checks. The count serves as a clock, to find the sender that has been idle for longest.
     private long _checks;
 
     public int SenderCount => _senders.Count;
@@ -77,7 +79,8 @@ internal sealed class ForwardDeduplicator
             return DeduplicationResult.MaybeDuplicate;
         }
 
-        SeenRequestIdWindow sender = SenderOf(term, from, id >> 32);
+        // An id's upper half identifies one run of the sender's process, and its lower half is a counter.
+        SeenRequestIdWindow sender = SenderOf(term, from, run: id >> 32);
         sender.LastCheck = ++_checks;
         return sender.TryAdd((long)(id & uint.MaxValue)) ? DeduplicationResult.New : DeduplicationResult.MaybeDuplicate;
     }
@@ -119,6 +122,7 @@ internal sealed class ForwardDeduplicator
 
         public long LastCheck { get; set; }
 
+        /// <summary>Records an id. Returns false if it was seen before, or is too old to tell.</summary>
         public bool TryAdd(long id)
         {
             if (id <= _newest - WindowIds)
@@ -126,6 +130,7 @@ internal sealed class ForwardDeduplicator
                 return false;
             }
 
+            // The bitmap is a ring. Clear the bits that the window reuses as it moves up to this id.
             for (long gap = Math.Max(_newest + 1, id - WindowIds + 1); gap <= id; gap++)
             {
                 Clear(gap);

@@ -25,6 +25,8 @@ internal sealed class ForwardResponder(LoopContext context)
         ForwardedResult entry = new(id, outcome, result);
         PeerResponseBatch peer = PeerOf(to);
         int bytes = ForwardCodec.BytesOf(entry);
+
+        // Beyond this iteration's limit, a large result is dropped, and its outcome is reported as unknown.
         if (_iterationBytes > MaxBytesPerIteration && bytes > ForwardResponseCache.MaxResponseBytes)
         {
             entry = new ForwardedResult(id, ForwardOutcome.Unknown, default);

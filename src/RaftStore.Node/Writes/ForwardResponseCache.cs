@@ -75,6 +75,7 @@ internal sealed class ForwardResponseCache
             : Unknown(id);
     }
 
+    // Two ids can be ordered only if their upper halves match, which identify one run of the sender's process.
     private static bool IsLater(ulong id, ulong than) => id >> 32 == than >> 32 && id > than;
 
     private static ForwardedResult Unknown(ulong id) => new(id, ForwardOutcome.Unknown, default);

@@ -13,7 +13,8 @@ namespace RaftStore.Node.Writes;
 /// </summary>
 /// <remarks>
 /// The caller gets its result once this node has applied the write too, so that a stale read on this node sees the
-/// write.
+/// write. The leader records in each entry who forwarded it. While <see cref="WriteWaiter.RecordsOrigin"/> is true,
+/// this node can therefore find the write in its own log, and does not depend on the leader's response.
 /// </remarks>
 internal sealed class Forwarder(
     LoopContext context,
@@ -33,11 +34,18 @@ internal sealed class Forwarder(
     /// </summary>
     private const int OverdueHeartbeats = 2;
 
+    // The writes whose outcome is not known yet, by request id.
     private readonly PendingWriteTable _pending = new();
+
+    // The writes that are committed, and wait until this node has applied them.
     private readonly WaiterList<WriteWaiter> _committed = new();
+
+    // The commands and trace contexts of the frame that is being built.
     private readonly List<ForwardedCommand> _frame = [];
     private readonly List<(int Position, ActivityContext Parent)> _traces = [];
     private readonly RetryDelay _retryDelay = new();
+
+    // The leader and the term at the last tick, and since when they have been the same.
     private (NodeId Leader, long Term) _followed;
     private long _followedSinceMs;
     private long _nextQueryMs;
@@ -73,6 +81,7 @@ internal sealed class Forwarder(
         context.Core.LearnCommit(response, response.AppliedIndex);
         foreach (ForwardedResult result in response.Results)
         {
+            // Ignore an unknown outcome if the log can still reveal the real one.
             if (
                 _pending.Find((long)result.Id) is WriteWaiter write
                 && write.ForwardedTo == response.From
@@ -120,7 +129,7 @@ internal sealed class Forwarder(
     /// </summary>
     public void TermBegan(long term)
     {
-        foreach (WriteWaiter write in Take(write => write.RecordsOrigin && write.Term < term))
+        foreach (WriteWaiter write in RemovePending(write => write.RecordsOrigin && write.Term < term))
         {
             context.Counters.ForwardedWritesRetried++;
             Retry(write);
@@ -158,10 +167,10 @@ internal sealed class Forwarder(
     }
 
     private void GiveUp(Func<WriteWaiter, bool> isLost) =>
-        Take(isLost).ForEach(write => finish(write, Unknown(RefusalReason.TimedOut)));
+        RemovePending(isLost).ForEach(write => finish(write, Unknown(RefusalReason.TimedOut)));
 
     /// <summary>Removes the matching writes from the pending writes, and returns them.</summary>
-    private List<WriteWaiter> Take(Func<WriteWaiter, bool> matches)
+    private List<WriteWaiter> RemovePending(Func<WriteWaiter, bool> matches)
     {
         List<WriteWaiter> taken = [];
         for (WriteWaiter? write = _pending.First; write is not null; write = WaiterList<WriteWaiter>.After(write))
@@ -280,9 +289,9 @@ internal sealed class Forwarder(
         bool recordsOrigin = context.Options.RecordsOrigins;
         for (WriteWaiter? write = waiting.First; write is not null; write = WaiterList<WriteWaiter>.After(write))
         {
-            int longer =
+            int bytesWithWrite =
                 bytes + ForwardCodec.BytesOf(write.Command) + (write.Trace is null ? 0 : ForwardCodec.TraceBytes);
-            if (_frame.Count > 0 && longer > ForwardCodec.FrameBytes)
+            if (_frame.Count > 0 && bytesWithWrite > ForwardCodec.FrameBytes)
             {
                 break;
             }
@@ -293,11 +302,13 @@ internal sealed class Forwarder(
                 _traces.Add((_frame.Count, span.Context));
             }
 
-            bytes = longer;
+            bytes = bytesWithWrite;
+
+            // The ids are assigned below, once the number of commands is known.
             _frame.Add(
                 new ForwardedCommand(
                     Id: 0,
-                    (uint)Math.Clamp(write.DeadlineMs - context.NowMs, 1, int.MaxValue),
+                    TimeoutMs: (uint)Math.Clamp(write.DeadlineMs - context.NowMs, 1, int.MaxValue),
                     write.Command,
                     recordsOrigin
                 )

@@ -9,6 +9,8 @@ namespace RaftStore.Node.Writes;
 /// </summary>
 internal sealed class WriteAdmission(LoopContext context, LogState log)
 {
+    // For the current proposal: the bytes that it may still add, the log space that it needs so far, and whether it is
+    // still empty.
     private long _bytesLeft;
     private long _logCost;
     private bool _isFirst;
@@ -42,6 +44,8 @@ internal sealed class WriteAdmission(LoopContext context, LogState log)
 
         long bytes =
             write.Command.Length + EntryBatch.EntryHeaderBytes + (write.RecordsOrigin ? EntryOrigin.LengthBytes : 0);
+
+        // A write above the limit is admitted only if nothing else is pending.
         if (bytes > _bytesLeft && (context.Core.UnappliedBytes > 0 || !log.IsIdle || !_isFirst))
         {
             return RefusalReason.Overloaded;

@@ -23,10 +23,17 @@ internal sealed class WritePath : LoopComponent
 
     // Writes not proposed or forwarded yet: from callers here and, if this node leads, from other members.
     private readonly WaiterList<WriteWaiter> _waiting = new();
+
+    // How many of the waiting writes come from other members.
     private int _waitingForwarded;
+
+    // The admitted writes that are about to be proposed. The two arrays hold their commands and origins, in the same
+    // order.
     private readonly List<WriteWaiter> _candidates = [];
     private ReadOnlyMemory<byte>[] _payloads = new ReadOnlyMemory<byte>[64];
     private EntryOrigin[] _origins = new EntryOrigin[64];
+
+    // The term of the last applied entry.
     private long _appliedTerm;
 
     public WritePath(
@@ -76,7 +83,8 @@ internal sealed class WritePath : LoopComponent
             return;
         }
 
-        if (_context.StateRefusal is not RefusalReason.None and RefusalReason refusal)
+        RefusalReason refusal = _context.StateRefusal;
+        if (refusal != RefusalReason.None)
         {
             Finish(write, WriteCertainty.NotApplied, refusal);
             return;
@@ -210,7 +218,7 @@ internal sealed class WritePath : LoopComponent
 
     private void Propose()
     {
-        Gather();
+        AdmitWaiting();
         if (_candidates.Count == 0)
         {
             return;
@@ -266,7 +274,7 @@ internal sealed class WritePath : LoopComponent
     /// <summary>
     /// Dequeues the admitted writes, in order of arrival. Writes that must wait for the disk stay queued.
     /// </summary>
-    private void Gather()
+    private void AdmitWaiting()
     {
         _admission.Begin();
         while (_waiting.First is WriteWaiter write && _admission.TryAdmit(write) is RefusalReason reason)
@@ -368,12 +376,10 @@ internal sealed class WritePath : LoopComponent
     /// <summary>Completes a write that has already been removed from all waiter lists.</summary>
     private void Finish(WriteWaiter write, ProposalOutcome outcome)
     {
-        _context.Counters.RefusedWrites += outcome.Reason
-            is RefusalReason.Overloaded
-                or RefusalReason.DiskFull
-                or RefusalReason.LowOnMemory
-            ? 1
-            : 0;
+        if (outcome.Reason is RefusalReason.Overloaded or RefusalReason.DiskFull or RefusalReason.LowOnMemory)
+        {
+            _context.Counters.RefusedWrites++;
+        }
 
         // A large value may be refused while other puts still work, so it raises no alarm.
         bool isDiskFull = outcome.Reason == RefusalReason.DiskFull && write.Command.Length <= EntryBatch.SealBytes;

@@ -15,6 +15,8 @@ public sealed partial class RaftNode
     private readonly CoreState _state;
     private readonly TermGuard _termGuard;
     private Role _role;
+
+    // Until this time, a successor to the last leader is expected at any moment; see ExpectsLeader.
     private long _successorDueMs = long.MinValue;
 
     /// <summary>Starts as a follower in the term that was read from disk.</summary>
@@ -81,6 +83,8 @@ public sealed partial class RaftNode
         }
 
         _state.LeaderSilence.Heard(message);
+
+        // These messages never change this node's term, so they are handled before the terms are compared.
         switch (message)
         {
             case RoundTripProbe probe:
@@ -415,8 +419,9 @@ public sealed partial class RaftNode
             case AppendEntries
             or Heartbeat
             or Protocol.InstallSnapshot when _role.LeaderId.IsNone && _state.Evidence.ExpectsVoteRequest:
-                // The suspect is back, but the candidate's term will depose it. If this node followed it again, the
-                // candidate would lose too.
+                // The leader that this node took for dead is back. But this node has granted a pre-vote against it, and
+                // that candidate's new term will depose it. If this node followed the old leader again, it would refuse
+                // its vote, and the candidate would lose too.
                 return;
             case AppendEntries or Heartbeat or Protocol.InstallSnapshot or TimeoutNow:
                 // Only the leader of the term sends these messages, so a candidate becomes a follower (Figure 2, rules

@@ -37,8 +37,8 @@ public sealed partial class RaftNode
     public bool ExpectsLeader => _state.NowMs < _successorDueMs;
 
     /// <summary>
-    /// The time of the next timer, in milliseconds. Until then, the caller may deliver ticks late, but before any other
-    /// input. A time in the past means that every tick counts.
+    /// The time of the next timer, in milliseconds. Until then, the caller may postpone ticks, if it delivers them
+    /// before any other input. If the time is not in the future, no tick may be postponed.
     /// </summary>
     public long DueMs =>
         _state.Durability.StalledSinceMs >= 0 ? _state.NowMs : Math.Min(_role.DueMs, _state.RoundTrips.DueMs);

@@ -12,8 +12,11 @@ namespace RaftStore.Raft.Log;
 internal sealed class DurabilityTracker(long durableIndex)
 {
     private readonly List<PendingWrite> _outstanding = [];
+
+    // The tokens of the last request made, and of the last one completed.
     private long _lastToken;
-    private long _lastCompleted;
+    private long _lastCompletedToken;
+
     private long _lastCompletedMs;
     private long _lastSyncMs;
 
@@ -27,7 +30,7 @@ internal sealed class DurabilityTracker(long durableIndex)
     public PersistToken NextToken => new(_lastToken + 1);
 
     /// <summary>True if the most recently written term and vote are durable.</summary>
-    public bool IsHardStateDurable => _lastCompleted >= HardStateToken.Value;
+    public bool IsHardStateDurable => _lastCompletedToken >= HardStateToken.Value;
 
     /// <summary>
     /// When the current wait for the disk began, in monotonic milliseconds; -1 if no request is outstanding.
@@ -36,8 +39,8 @@ internal sealed class DurabilityTracker(long durableIndex)
         _outstanding.Count == 0 ? -1 : Math.Max(_outstanding[0].RequestedMs, _lastCompletedMs);
 
     /// <summary>
-    /// The shorter of the last two waits for the disk, in milliseconds and as exact as a tick. One slow sync does not
-    /// make a slow disk.
+    /// The shorter of the last two waits for the disk, in milliseconds, with the precision of a tick. Taking the
+    /// shorter one keeps a single slow sync from marking the disk as slow.
     /// </summary>
     public long SyncMs { get; private set; }
 
@@ -84,7 +87,7 @@ internal sealed class DurabilityTracker(long durableIndex)
         }
 
         _outstanding.RemoveRange(0, done);
-        _lastCompleted = Math.Max(_lastCompleted, token.Value);
+        _lastCompletedToken = Math.Max(_lastCompletedToken, token.Value);
     }
 
     /// <summary>

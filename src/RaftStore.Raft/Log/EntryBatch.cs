@@ -100,6 +100,18 @@ public sealed class EntryBatch
 
     private const ushort Format = 1;
 
+    // The offsets of the header's fields, as in the diagram above. The checksum covers everything from the length on.
+    private const int LengthOffset = 4;
+    private const int FormatOffset = 8;
+    private const int ZeroOffset = 10;
+    private const int CountOffset = 12;
+    private const int FirstIndexOffset = 16;
+    private const int TermOffset = 24;
+    private const int ClusterTimeOffset = 32;
+
+    /// <summary>The offset of the kind within an entry.</summary>
+    private const int KindOffset = 4;
+
     /// <summary>
     /// The kind byte that marks an encoded command as having an <see cref="EntryOrigin"/>. After decoding, a command
     /// with an origin is an ordinary <see cref="EntryKind.Command"/>.
@@ -111,10 +123,10 @@ public sealed class EntryBatch
         Bytes = bytes;
         ReadOnlySpan<byte> header = bytes.Span;
         Crc = BinaryPrimitives.ReadUInt32LittleEndian(header);
-        Count = checked((int)BinaryPrimitives.ReadUInt32LittleEndian(header[12..]));
-        FirstIndex = BinaryPrimitives.ReadInt64LittleEndian(header[16..]);
-        Term = BinaryPrimitives.ReadInt64LittleEndian(header[24..]);
-        ClusterTimeMs = BinaryPrimitives.ReadInt64LittleEndian(header[32..]);
+        Count = checked((int)BinaryPrimitives.ReadUInt32LittleEndian(header[CountOffset..]));
+        FirstIndex = BinaryPrimitives.ReadInt64LittleEndian(header[FirstIndexOffset..]);
+        Term = BinaryPrimitives.ReadInt64LittleEndian(header[TermOffset..]);
+        ClusterTimeMs = BinaryPrimitives.ReadInt64LittleEndian(header[ClusterTimeOffset..]);
     }
 
     /// <summary>The batch as it is written and sent.</summary>
@@ -141,10 +153,14 @@ public sealed class EntryBatch
     public long LastIndex => FirstIndex + Count - 1;
 
     /// <summary>The kind of the first entry. A configuration is always the only entry in its batch.</summary>
-    public EntryKind Kind =>
-        (EntryKind)Bytes.Span[HeaderBytes + sizeof(uint)] is not CommandWithOrigin and var kind
-            ? kind
-            : EntryKind.Command;
+    public EntryKind Kind
+    {
+        get
+        {
+            EntryKind kind = (EntryKind)Bytes.Span[HeaderBytes + KindOffset];
+            return kind == CommandWithOrigin ? EntryKind.Command : kind;
+        }
+    }
 
     /// <summary>The index and term of the last entry.</summary>
     public EntryId Last => new(LastIndex, Term);
@@ -195,20 +211,20 @@ public sealed class EntryBatch
         Invariant.Check(length <= MaxLengthBytes, $"a batch has {length} bytes, but the limit is {MaxLengthBytes}");
         byte[] bytes = GC.AllocateUninitializedArray<byte>(length);
         Span<byte> header = bytes;
-        BinaryPrimitives.WriteUInt32LittleEndian(header[4..], (uint)length);
-        BinaryPrimitives.WriteUInt16LittleEndian(header[8..], Format);
-        BinaryPrimitives.WriteUInt16LittleEndian(header[10..], 0);
-        BinaryPrimitives.WriteUInt32LittleEndian(header[12..], (uint)count);
-        BinaryPrimitives.WriteInt64LittleEndian(header[16..], first.Index);
-        BinaryPrimitives.WriteInt64LittleEndian(header[24..], first.Term);
-        BinaryPrimitives.WriteInt64LittleEndian(header[32..], clusterTimeMs);
+        BinaryPrimitives.WriteUInt32LittleEndian(header[LengthOffset..], (uint)length);
+        BinaryPrimitives.WriteUInt16LittleEndian(header[FormatOffset..], Format);
+        BinaryPrimitives.WriteUInt16LittleEndian(header[ZeroOffset..], 0);
+        BinaryPrimitives.WriteUInt32LittleEndian(header[CountOffset..], (uint)count);
+        BinaryPrimitives.WriteInt64LittleEndian(header[FirstIndexOffset..], first.Index);
+        BinaryPrimitives.WriteInt64LittleEndian(header[TermOffset..], first.Term);
+        BinaryPrimitives.WriteInt64LittleEndian(header[ClusterTimeOffset..], clusterTimeMs);
         Span<byte> rest = header[HeaderBytes..];
         for (int i = 0; i < count; i++)
         {
             ReadOnlySpan<byte> payload = payloads[i].Span;
             int originBytes = OriginBytes(origins, i);
             BinaryPrimitives.WriteUInt32LittleEndian(rest, (uint)(originBytes + payload.Length));
-            rest[4] = (byte)(originBytes == 0 ? kind : CommandWithOrigin);
+            rest[KindOffset] = (byte)(originBytes == 0 ? kind : CommandWithOrigin);
             if (originBytes > 0)
             {
                 BinaryPrimitives.WriteUInt32LittleEndian(rest[EntryHeaderBytes..], origins[i].Node.Value);
@@ -219,7 +235,7 @@ public sealed class EntryBatch
             rest = rest[(EntryHeaderBytes + originBytes + payload.Length)..];
         }
 
-        BinaryPrimitives.WriteUInt32LittleEndian(header, Crc32C.Compute(header[4..]));
+        BinaryPrimitives.WriteUInt32LittleEndian(header, Crc32C.Compute(header[LengthOffset..]));
         return new EntryBatch(bytes);
     }
 
@@ -230,12 +246,12 @@ public sealed class EntryBatch
     /// <summary>Reads a batch's length from its first eight bytes. Returns -1 if the bytes are invalid.</summary>
     public static int PeekLengthBytes(ReadOnlySpan<byte> start)
     {
-        if (start.Length < 8)
+        if (start.Length < LengthOffset + sizeof(uint))
         {
             return -1;
         }
 
-        uint length = BinaryPrimitives.ReadUInt32LittleEndian(start[4..]);
+        uint length = BinaryPrimitives.ReadUInt32LittleEndian(start[LengthOffset..]);
         return length is >= HeaderBytes + EntryHeaderBytes and <= MaxLengthBytes ? (int)length : -1;
     }
 
@@ -267,11 +283,11 @@ public sealed class EntryBatch
             return false;
         }
 
-        long firstIndex = BinaryPrimitives.ReadInt64LittleEndian(bytes[16..]);
-        long count = BinaryPrimitives.ReadUInt32LittleEndian(bytes[12..]);
+        long firstIndex = BinaryPrimitives.ReadInt64LittleEndian(bytes[FirstIndexOffset..]);
+        long count = BinaryPrimitives.ReadUInt32LittleEndian(bytes[CountOffset..]);
         range = new EntryRange(
             firstIndex,
-            new EntryId(firstIndex + count - 1, BinaryPrimitives.ReadInt64LittleEndian(bytes[24..]))
+            new EntryId(firstIndex + count - 1, BinaryPrimitives.ReadInt64LittleEndian(bytes[TermOffset..]))
         );
         batch = range.Last.Index > wantedAfter ? new EntryBatch(bytes.ToArray()) : null;
         return true;
@@ -283,6 +299,7 @@ public sealed class EntryBatch
     /// <summary><c>[first..last]/term</c>.</summary>
     public override string ToString() => Range.ToString();
 
+    /// <summary>Returns what is wrong with the header or the checksum; null if both are valid.</summary>
     private static string? CheckHeader(ReadOnlySpan<byte> span)
     {
         if (PeekLengthBytes(span) != span.Length)
@@ -290,23 +307,23 @@ public sealed class EntryBatch
             return $"the batch's length field does not match its {span.Length} bytes";
         }
 
-        if (BinaryPrimitives.ReadUInt32LittleEndian(span) != Crc32C.Compute(span[4..]))
+        if (BinaryPrimitives.ReadUInt32LittleEndian(span) != Crc32C.Compute(span[LengthOffset..]))
         {
             return "the batch's checksum does not match";
         }
 
         if (
-            BinaryPrimitives.ReadUInt16LittleEndian(span[8..]) != Format
-            || BinaryPrimitives.ReadUInt16LittleEndian(span[10..]) != 0
+            BinaryPrimitives.ReadUInt16LittleEndian(span[FormatOffset..]) != Format
+            || BinaryPrimitives.ReadUInt16LittleEndian(span[ZeroOffset..]) != 0
         )
         {
             return "this version does not know the batch's format";
         }
 
-        long count = BinaryPrimitives.ReadUInt32LittleEndian(span[12..]);
-        long firstIndex = BinaryPrimitives.ReadInt64LittleEndian(span[16..]);
-        long term = BinaryPrimitives.ReadInt64LittleEndian(span[24..]);
-        long clusterTimeMs = BinaryPrimitives.ReadInt64LittleEndian(span[32..]);
+        long count = BinaryPrimitives.ReadUInt32LittleEndian(span[CountOffset..]);
+        long firstIndex = BinaryPrimitives.ReadInt64LittleEndian(span[FirstIndexOffset..]);
+        long term = BinaryPrimitives.ReadInt64LittleEndian(span[TermOffset..]);
+        long clusterTimeMs = BinaryPrimitives.ReadInt64LittleEndian(span[ClusterTimeOffset..]);
         bool isValid =
             count > 0
             && count <= span.Length / EntryHeaderBytes
@@ -319,9 +336,10 @@ public sealed class EntryBatch
             : $"the batch claims {count} entries from index {firstIndex} in term {term} at {clusterTimeMs} ms";
     }
 
+    /// <summary>Returns what is wrong with the entries; null if all are valid.</summary>
     private static string? CheckEntries(ReadOnlySpan<byte> span)
     {
-        uint count = BinaryPrimitives.ReadUInt32LittleEndian(span[12..]);
+        uint count = BinaryPrimitives.ReadUInt32LittleEndian(span[CountOffset..]);
         ReadOnlySpan<byte> rest = span[HeaderBytes..];
         for (uint i = 0; i < count; i++)
         {
@@ -334,7 +352,7 @@ public sealed class EntryBatch
             }
 
             int length = (int)BinaryPrimitives.ReadUInt32LittleEndian(rest);
-            if (CheckKind((EntryKind)rest[4], count, rest.Slice(EntryHeaderBytes, length)) is string fault)
+            if (CheckKind((EntryKind)rest[KindOffset], count, rest.Slice(EntryHeaderBytes, length)) is string fault)
             {
                 return $"entry {i} of {count} {fault}";
             }
@@ -383,14 +401,14 @@ public sealed class EntryBatch
                 ReadOnlySpan<byte> bytes = _batch.Bytes.Span[_offset.._nextOffset];
                 EntryId id = new(_index, _batch.Term);
                 ReadOnlySpan<byte> payload = bytes[EntryHeaderBytes..];
-                if ((EntryKind)bytes[4] != CommandWithOrigin)
+                if ((EntryKind)bytes[KindOffset] != CommandWithOrigin)
                 {
-                    return new Entry(id, (EntryKind)bytes[4], payload);
+                    return new Entry(id, (EntryKind)bytes[KindOffset], payload);
                 }
 
                 EntryOrigin origin = new(
                     new NodeId(BinaryPrimitives.ReadUInt32LittleEndian(payload)),
-                    BinaryPrimitives.ReadUInt64LittleEndian(payload[4..])
+                    BinaryPrimitives.ReadUInt64LittleEndian(payload[sizeof(uint)..])
                 );
                 return new Entry(id, EntryKind.Command, payload[EntryOrigin.LengthBytes..], origin);
             }

@@ -18,7 +18,8 @@ internal sealed class RaftLog
 
     private readonly long _catchUpBytes;
 
-    // A ring buffer: batch i of Count is at (_head + i) mod length.
+    // A ring buffer: batch i of Count is at (_head + i) mod length. The length is a power of two, so a mask takes the
+    // remainder.
     private EntryBatch[] _ring = new EntryBatch[64];
     private int _head;
     private long _appliedBytes;

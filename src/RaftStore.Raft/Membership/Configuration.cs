@@ -97,8 +97,8 @@ public sealed class Configuration
     public NodeId NextId { get; }
 
     /// <summary>
-    /// The number of voters up to which spares are promoted. It begins as the size at bootstrap, and follows an
-    /// operator's changes.
+    /// The number of voters that the cluster should have. While it has fewer, the leader promotes spares
+    /// (<see cref="Member.IsSpare"/>). The number begins as the size at bootstrap, and follows an operator's changes.
     /// </summary>
     public int WantedVoters { get; }
 
@@ -131,7 +131,11 @@ public sealed class Configuration
     public bool WasRemoved(NodeId id) => !id.IsNone && id < NextId && !IsMember(id);
 
     /// <summary>The member with that id, or null.</summary>
-    public Member? Find(NodeId id) => _ids.BinarySearch(id) is >= 0 and int position ? Members[position] : null;
+    public Member? Find(NodeId id)
+    {
+        int position = _ids.BinarySearch(id);
+        return position >= 0 ? Members[position] : null;
+    }
 
     /// <summary>This configuration plus one learner, which takes the next id.</summary>
     internal Configuration WithLearner(Member learner) =>
@@ -201,9 +205,10 @@ public sealed class Configuration
             Replaces = NodeId.None,
         };
 
-    // Spares never exceed the wanted number and never shrink the cluster, so only an operator's change moves it. Nobody
-    // wants an even number of voters. So a removal that leaves an even number opens a vacancy, and one that leaves an
-    // odd number shrinks the cluster.
+    // The wanted number of voters after a change to the given count. Promoting a spare neither exceeds the wanted
+    // number nor shrinks the cluster, so only an operator's change moves it. A removal that leaves an even count opens
+    // a vacancy for a spare, because nobody wants an even number of voters. A removal that leaves an odd count lowers
+    // the wanted number.
     private int WantedVotersAfter(int count)
     {
         if (count > Voters.Length)

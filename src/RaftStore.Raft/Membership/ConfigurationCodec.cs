@@ -36,6 +36,8 @@ public static class ConfigurationCodec
     private const byte PlacementFormat = 2;
     private const int HeaderBytes = 8;
     private const int MemberHeaderBytes = 17;
+
+    // The flags of a member.
     private const byte Votes = 1;
     private const byte VotedBefore = 2;
     private const byte AutoPromote = 4;
@@ -140,6 +142,8 @@ public static class ConfigurationCodec
 
         Configuration? configuration =
             bytes.IsEmpty && nextId > last ? TryCreate(voters, outgoing, learners, nextId, wanted) : null;
+
+        // Accept only the header that Encode would write for this configuration.
         return configuration is not null && FormatOf(configuration) == format && WantedVotersOf(configuration) == wanted
             ? configuration
             : null;

@@ -1,8 +1,8 @@
 namespace RaftStore.Raft.Reads;
 
-/// <summary>A read whose leadership check has succeeded.</summary>
+/// <summary>A read that the leader confirms.</summary>
 /// <param name="From">The node that asked: a follower, or the leader itself.</param>
-/// <param name="Index">The commit index when the read's round began.</param>
+/// <param name="Index">The commit index when the read's round began; -1 until the read joins a round.</param>
 internal readonly record struct LeaderConfirmedRead(NodeId From, ReadId Id, long Index);
 
 /// <summary>

@@ -20,6 +20,9 @@ internal sealed class ReadIndexRounds
     private readonly Replicator _replicator;
     private readonly ReadIndexQueue _reads;
     private readonly long[] _roundStartMs = new long[RememberedRounds];
+
+    // True if a read's follower and this leader form a quorum. The predicate passes the follower to _isRequester in
+    // _requester, so that no delegate is allocated per read.
     private readonly Predicate<LeaderConfirmedRead> _isConfirmedByRequest;
     private readonly Func<Progress, long> _isRequester;
     private NodeId _requester;
@@ -29,6 +32,8 @@ internal sealed class ReadIndexRounds
         _state = state;
         _replicator = replicator;
         _reads = new ReadIndexQueue(state.Options.MaxPendingReads);
+
+        // ReachedByMajority compares numbers, so 1 stands for yes and 0 for no.
         _isRequester = follower => follower.Id == _requester ? 1 : 0;
         _isConfirmedByRequest = read =>
         {
@@ -69,7 +74,8 @@ internal sealed class ReadIndexRounds
     {
         _reads.StartRound(hasCommittedInTerm ? _state.CommitIndex : null);
         _roundStartMs[_reads.Round % RememberedRounds] = _state.NowMs;
-        if (hasCommittedInTerm && QuorumContactMs() is >= 0 and long contactMs)
+        long contactMs = hasCommittedInTerm ? QuorumContactMs() : -1;
+        if (contactMs >= 0)
         {
             _state.Staleness.Offer(contactMs, _state.CommitIndex, _state.Log.AppliedIndex);
         }
@@ -159,7 +165,7 @@ internal sealed class ReadIndexRounds
             }
             else
             {
-                _state.Output.Send(new ReadIndexResponse(_state.Id, read.From, _state.Term, read.Id, -1));
+                _state.Output.Send(new ReadIndexResponse(_state.Id, read.From, _state.Term, read.Id, Index: -1));
             }
         }
     }
@@ -181,18 +187,18 @@ internal sealed class ReadIndexRounds
         // acknowledged. A follower must not compute its staleness from an outdated commit index. Heartbeats echo the
         // follower's timestamp only after the first commit in this term.
         long contactMs = QuorumContactMs();
-        bool isBound = hasCommittedInTerm && contactMs >= 0;
+        bool echoesStamp = hasCommittedInTerm && contactMs >= 0;
         follower.SentCommitIndex = _state.CommitIndex;
         _state.Output.Send(
             new Heartbeat(
                 _state.Id,
                 follower.Id,
                 _state.Term,
-                Math.Min(_state.CommitIndex, follower.MatchIndex),
-                _reads.Round,
-                isBound ? follower.StampMs : -1,
-                isBound ? _state.NowMs - contactMs : 0,
-                _state.CommitIndex
+                LeaderCommit: Math.Min(_state.CommitIndex, follower.MatchIndex),
+                ReadRound: _reads.Round,
+                EchoedStampMs: echoesStamp ? follower.StampMs : -1,
+                QuorumAgeMs: echoesStamp ? _state.NowMs - contactMs : 0,
+                CommitAtEcho: _state.CommitIndex
             )
         );
     }

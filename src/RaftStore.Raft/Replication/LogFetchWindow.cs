@@ -8,6 +8,7 @@ namespace RaftStore.Raft.Replication;
 /// </summary>
 internal sealed class LogFetchWindow(RaftOptions options)
 {
+    // A RaftLog serves as the buffer. In it, "applied" only means that an entry has been released.
     private RaftLog? _entries;
     private LogFetchRequest? _pending;
 

@@ -30,8 +30,10 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     // AppendEntries.
     private long _awaitedSinceMs;
     private long _responseTimeoutMs = MinResponseTimeoutMs(options);
-    private long _leftAtIndex = -1;
-    private long _leftMs;
+
+    // The entry that removes the follower from the cluster (-1 for none), and when the leader adopted it.
+    private long _removalIndex = -1;
+    private long _removedMs;
     private long _maxTerm = long.MaxValue;
     private bool _hasReconnectedInStall;
 
@@ -125,13 +127,14 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     /// <summary>Like <see cref="IsStalled"/>, but without the benefit of the doubt for a large message.</summary>
     public bool MayBeStalled => _stall.StalledMs >= options.StallTimeoutMs;
 
-    // After HasApplied, entries may be unacknowledged although nothing is in flight. The next write repairs that, but
-    // an idle cluster has none.
+    // True if sent entries have long been unacknowledged. After HasApplied, that can happen although nothing is in
+    // flight. The next write would get them acknowledged, but an idle cluster has no next write.
     private bool LacksAcknowledgement =>
         State == ProgressState.Replicate
         && MatchIndex < NextIndex - 1
         && _stall.StalledMs >= options.MaxElectionTimeoutMs;
 
+    // The size of the oldest message that the follower has not acknowledged.
     private long AwaitedBytes => State == ProgressState.Probe ? _probe?.Bytes ?? 0 : Inflight.OldestBytes;
 
     /// <summary>True if the follower is a read replica.</summary>
@@ -166,11 +169,10 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
 
         // A follower whose disk hangs still applies what the others have committed.
         long storedAndApplied = Math.Min(AppliedIndex, MatchIndex);
-        _stall.Tick(
-            MatchIndex + storedAndApplied + SnapshotOffsetBytes,
-            isExpectedToMove: isAwaited && !isChecking,
-            elapsedMs
-        );
+
+        // The sum has no unit. It only has to change whenever one of its parts does.
+        long position = MatchIndex + storedAndApplied + SnapshotOffsetBytes;
+        _stall.Tick(position, isExpectedToMove: isAwaited && !isChecking, elapsedMs);
         _hasReconnectedInStall &= _stall.StalledMs > 0;
     }
 
@@ -310,10 +312,10 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     /// </summary>
     public void MarkRemoved(long index, long nowMs)
     {
-        if (_leftAtIndex < 0)
+        if (_removalIndex < 0)
         {
-            _leftAtIndex = index;
-            _leftMs = nowMs;
+            _removalIndex = index;
+            _removedMs = nowMs;
         }
     }
 
@@ -322,12 +324,15 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     /// maximum election timeouts have passed since the removal.
     /// </summary>
     public bool CanBeDropped(long nowMs) =>
-        _leftAtIndex >= 0 && (AppliedIndex >= _leftAtIndex || nowMs - _leftMs > 2L * options.MaxElectionTimeoutMs);
+        _removalIndex >= 0 && (AppliedIndex >= _removalIndex || nowMs - _removedMs > 2L * options.MaxElectionTimeoutMs);
 
     /// <summary>True if a response is so late that the leader should send an empty AppendEntries.</summary>
-    public bool IsOverdue(long nowMs) =>
-        (State == ProgressState.Probe ? _probe is not null : Inflight.Count > 0 || LacksAcknowledgement)
-        && nowMs - _awaitedSinceMs > _responseTimeoutMs;
+    public bool IsOverdue(long nowMs)
+    {
+        bool awaitsResponse =
+            State == ProgressState.Probe ? _probe is not null : Inflight.Count > 0 || LacksAcknowledgement;
+        return awaitsResponse && nowMs - _awaitedSinceMs > _responseTimeoutMs;
+    }
 
     /// <summary>
     /// Records that an empty AppendEntries was sent. The timeout doubles until the follower makes progress.

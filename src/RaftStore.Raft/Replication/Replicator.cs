@@ -19,8 +19,11 @@ internal sealed class Replicator
     /// </summary>
     private const int ReadReplicaDivisor = 4;
 
+    /// <summary>A follower's report of free log space counts for this many heartbeat intervals.</summary>
+    private const long RecentHeartbeats = 3;
+
     private readonly CoreState _state;
-    private readonly StallTimer _commit = new();
+    private readonly StallTimer _commitStall = new();
     private long _tickMs;
     private Progress[] _followers = [];
 
@@ -28,6 +31,8 @@ internal sealed class Replicator
     // node.
     private Progress?[] _voters = [];
     private Progress?[] _outgoing = [];
+
+    // A buffer with one value per voter, reused to find the majority's value.
     private long[] _values = [];
 
     /// <summary>
@@ -49,7 +54,7 @@ internal sealed class Replicator
     /// True if entries have waited for <see cref="RaftOptions.StallTimeoutMs"/>, and none was committed, whatever the
     /// reason.
     /// </summary>
-    public bool IsCommitStalled => _commit.StalledMs >= _state.Options.StallTimeoutMs;
+    public bool IsCommitStalled => _commitStall.StalledMs >= _state.Options.StallTimeoutMs;
 
     /// <summary>The follower with the given id.</summary>
     public Progress this[NodeId id] => Find(id) ?? throw new RaftInvariantException($"no follower {id}");
@@ -82,9 +87,15 @@ internal sealed class Replicator
             {
                 Progress follower = Find(member.Id)
                     ?? new Progress(member.Id, _state.Options, _state.Log.Last.Index + 1);
-                follower.CatchUp = configuration.IsVoter(member.Id)
-                    ? null
-                    : follower.CatchUp ?? new CatchUpTracker(_state.Options, _state.Log.Last.Index, _state.NowMs);
+                if (configuration.IsVoter(member.Id))
+                {
+                    follower.CatchUp = null;
+                }
+                else
+                {
+                    follower.CatchUp ??= new CatchUpTracker(_state.Options, _state.Log.Last.Index, _state.NowMs);
+                }
+
                 follower.IsReadReplica = member.IsReadReplica;
                 follower.Fetched.FetchBytes = Math.Max(
                     1,
@@ -115,7 +126,7 @@ internal sealed class Replicator
         // Cap the elapsed time, so that a pause of this process does not look like a stall.
         long elapsedMs = Math.Min(_state.NowMs - _tickMs, _state.Options.HeartbeatIntervalMs);
         _tickMs = _state.NowMs;
-        _commit.Tick(_state.CommitIndex, isExpectedToMove: _state.CommitIndex < _state.Log.Last.Index, elapsedMs);
+        _commitStall.Tick(_state.CommitIndex, isExpectedToMove: _state.CommitIndex < _state.Log.Last.Index, elapsedMs);
         foreach (Progress follower in _followers)
         {
             follower.Tick(isAwaited: follower.MatchIndex < _state.Log.Last.Index && IsResponsive(follower), elapsedMs);
@@ -152,8 +163,8 @@ internal sealed class Replicator
     /// <param name="value">Gives a follower's value.</param>
     public long ReachedByMajority(long own, Func<Progress, long> value)
     {
-        long reached = Reached(_voters, own, value);
-        return _outgoing.Length == 0 ? reached : Math.Min(reached, Reached(_outgoing, own, value));
+        long reached = ReachedByMajorityOf(_voters, own, value);
+        return _outgoing.Length == 0 ? reached : Math.Min(reached, ReachedByMajorityOf(_outgoing, own, value));
     }
 
     /// <summary>
@@ -243,7 +254,12 @@ internal sealed class Replicator
     /// </summary>
     public void AnnounceStall()
     {
-        foreach (Progress follower in IsCommitStalled ? Followers : [])
+        if (!IsCommitStalled)
+        {
+            return;
+        }
+
+        foreach (Progress follower in _followers)
         {
             _state.Output.Send(
                 Heartbeat.OfCommit(_state.Id, follower.Id, _state.Term, _state.CommitIndex) with
@@ -262,6 +278,7 @@ internal sealed class Replicator
         RaftLog log = _state.Log;
         if (response.Success)
         {
+            // A follower can only acknowledge the last entry of one of this log's batches.
             if (
                 response.MatchIndex > log.Last.Index
                 || (
@@ -367,6 +384,7 @@ internal sealed class Replicator
 
         if (fetched.Before is not EntryId before)
         {
+            // The log on disk no longer holds the entries.
             follower.BecomeSnapshot(fetched.LogBaseIndex);
             _state.Output.Pending.SnapshotsWanted.Add(follower.Id);
         }
@@ -375,6 +393,7 @@ internal sealed class Replicator
             && follower.NextIndex == fetched.Request.NotAfter.Index + 1
         )
         {
+            // The probe was waiting for this search. It starts after the entry that was found.
             follower.BecomeProbe(Math.Max(before.Index, follower.MatchIndex) + 1);
         }
     }
@@ -394,6 +413,7 @@ internal sealed class Replicator
         }
     }
 
+    // Counts only the batches that are still in memory.
     private long BytesBetween(long after, long last)
     {
         RaftLog log = _state.Log;
@@ -406,9 +426,11 @@ internal sealed class Replicator
         return bytes;
     }
 
+    // Returns 1 for yes and 0 for no, because ReachedByMajority compares numbers.
     private long HasLogSpace(Progress follower)
     {
-        bool hasResponded = _state.NowMs - follower.LastContactMs <= 3L * _state.Options.HeartbeatIntervalMs;
+        bool hasResponded =
+            _state.NowMs - follower.LastContactMs <= RecentHeartbeats * _state.Options.HeartbeatIntervalMs;
         return follower.Capacity.InLog && hasResponded && !LacksMoreThan(_state.Options.MaxInflightBytes, follower)
             ? 1
             : 0;
@@ -434,7 +456,7 @@ internal sealed class Replicator
         return bytes < 0;
     }
 
-    private long Reached(Progress?[] voters, long own, Func<Progress, long> value)
+    private long ReachedByMajorityOf(Progress?[] voters, long own, Func<Progress, long> value)
     {
         for (int i = 0; i < voters.Length; i++)
         {
@@ -515,9 +537,10 @@ internal sealed class Replicator
             return false;
         }
 
+        bool isFromDisk = log != _state.Log;
         if (
             follower.IsReadReplica
-            && log != _state.Log
+            && isFromDisk
             && follower.Inflight.Bytes > _state.Options.MaxInflightBytes / ReadReplicaDivisor
         )
         {
@@ -565,6 +588,8 @@ internal sealed class Replicator
         while (position + count < log.Count)
         {
             int length = log[position + count].LengthBytes;
+
+            // The first batch may exceed MaxAppendBytes. If nothing is in flight, it may even exceed the window.
             bool fits =
                 count > 0
                     ? bytes + length <= freeBytes

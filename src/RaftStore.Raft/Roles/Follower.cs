@@ -153,6 +153,7 @@ internal sealed class Follower(CoreState state) : Role(state)
     /// Called when a snapshot has replaced the log. The snapshot's entries are committed, so they match the leader's
     /// log.
     /// </summary>
+    /// <param name="wasReset">True if the whole log was discarded. The response then waits for that disk write.</param>
     public void Installed(SnapshotMetadata snapshot, bool wasReset)
     {
         _matchIndex = Math.Max(_matchIndex, snapshot.LastIncluded.Index);
@@ -203,10 +204,10 @@ internal sealed class Follower(CoreState state) : Role(state)
             State.Id,
             _leader,
             State.Term,
-            true,
+            Success: true,
             _ackPrevLogIndex,
             _ackMatchIndex,
-            EntryId.Zero
+            Hint: EntryId.Zero
         );
         _ackPrevLogIndex = -1;
         _ackMatchIndex = 0;
@@ -224,7 +225,17 @@ internal sealed class Follower(CoreState state) : Role(state)
         if (prev.Index >= log.Base.Index && !log.HoldsBoundary(prev))
         {
             EntryId hint = log.LastBoundary(prev.Index - 1, prev.Term) ?? EntryId.Zero;
-            State.Output.Send(new AppendEntriesResponse(State.Id, append.From, State.Term, false, prev.Index, 0, hint));
+            State.Output.Send(
+                new AppendEntriesResponse(
+                    State.Id,
+                    append.From,
+                    State.Term,
+                    Success: false,
+                    prev.Index,
+                    MatchIndex: 0,
+                    hint
+                )
+            );
             return;
         }
 
@@ -253,7 +264,8 @@ internal sealed class Follower(CoreState state) : Role(state)
         State.CommitTo(Math.Min(_leaderCommit, _matchIndex));
     }
 
-    // Steps 3 and 4 of AppendEntries: remove only the conflicting entries, then append the missing entries.
+    // Steps 3 and 4 of AppendEntries: remove only the conflicting entries, then append the missing entries. Returns
+    // false if a batch is invalid.
     private bool TryMerge(AppendEntries append)
     {
         if (append.Batches.IsDefaultOrEmpty)
@@ -333,6 +345,8 @@ internal sealed class Follower(CoreState state) : Role(state)
 
         State.CommitTo(heartbeat.LeaderCommit);
         LearnCommit(heartbeat.CommitAtEcho);
+
+        // A heartbeat without a round only announces the commit index or a stall, and needs no response.
         if (heartbeat.ReadRound == 0)
         {
             if (heartbeat.IsCommitStalled)

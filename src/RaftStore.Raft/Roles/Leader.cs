@@ -28,6 +28,8 @@ internal sealed class Leader : Role
         _membership = new MembershipChanger(state, _replicator);
         _transfer = new LeadershipTransfer(state, _replicator);
         _electedMs = state.NowMs;
+
+        // This reason applies unless the leader steps down or transfers leadership by its own decision.
         state.StepDownReason = StepDownReason.NewerTerm;
 
         // The election itself counts as contact with the followers.
@@ -113,7 +115,8 @@ internal sealed class Leader : Role
 
     public override void Leave()
     {
-        if (FreshAsOfMs() is >= 0 and long asOfMs)
+        long asOfMs = FreshAsOfMs();
+        if (asOfMs >= 0)
         {
             State.Staleness.Prove(asOfMs);
         }
@@ -244,14 +247,14 @@ internal sealed class Leader : Role
     {
         if (!_transfer.Target.IsNone)
         {
-            return new ProposeResult(ProposeStatus.NotLeader, 0, 0);
+            return new ProposeResult(ProposeStatus.NotLeader, FirstIndex: 0, Term: 0);
         }
 
         // Ignore MaxUnappliedBytes when all entries are applied, so that even an oversized proposal is eventually
         // accepted.
         if (State.Log.UnappliedBytes > 0 && State.Log.UnappliedBytes + lengthBytes > State.Options.MaxUnappliedBytes)
         {
-            return new ProposeResult(ProposeStatus.Overloaded, 0, 0);
+            return new ProposeResult(ProposeStatus.Overloaded, FirstIndex: 0, Term: 0);
         }
 
         long firstIndex = State.Log.Last.Index + 1;
@@ -281,6 +284,7 @@ internal sealed class Leader : Role
     {
         if (!_rounds.TryAdd(State.Id, id))
         {
+            // Too many reads are waiting. The base class fails the read.
             base.ReadIndex(id);
         }
     }
@@ -289,13 +293,13 @@ internal sealed class Leader : Role
     {
         if (!_transfer.Target.IsNone)
         {
-            return new MembershipResult(MembershipStatus.NotLeader, NodeId.None, 0, 0);
+            return new MembershipResult(MembershipStatus.NotLeader, NodeId.None, Index: 0, Term: 0);
         }
 
         (MembershipStatus status, Configuration? next, NodeId member) = _membership.Decide(change, HasCommittedInTerm);
         if (next is null)
         {
-            return new MembershipResult(status, member, 0, 0);
+            return new MembershipResult(status, member, Index: 0, Term: 0);
         }
 
         Append(next);
@@ -331,7 +335,8 @@ internal sealed class Leader : Role
     /// </summary>
     public long QuorumAgeMs(long nowMs)
     {
-        if (FreshAsOfMs() is not (>= 0 and long asOfMs))
+        long asOfMs = FreshAsOfMs();
+        if (asOfMs < 0)
         {
             return -1;
         }
@@ -352,9 +357,9 @@ internal sealed class Leader : Role
                         member.Id,
                         State.Durability.DurableIndex,
                         ProgressState.Replicate,
-                        0,
+                        LastContactMs: 0,
                         State.Log.AppliedIndex,
-                        false
+                        IsCaughtUp: false
                     )
                     {
                         Capacity = State.Capacity,
@@ -397,8 +402,8 @@ internal sealed class Leader : Role
         }
     }
 
-    // Return -1 (unknown) until all committed entries are applied, because a busy leader may apply writes later than
-    // its followers do.
+    // The time as of which the applied state is known to be up to date. It is -1 (unknown) until all committed entries
+    // are applied, because a busy leader may apply writes later than its followers do.
     private long FreshAsOfMs() =>
         IsEstablished && State.Log.AppliedIndex >= State.CommitIndex ? _rounds.QuorumContactMs() : -1;
 

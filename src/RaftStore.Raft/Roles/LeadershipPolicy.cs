@@ -22,7 +22,12 @@ internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
     /// </summary>
     private const int ToleranceMs = 10;
 
+    /// <summary>The time that the policy gets to detect a slow leader, after a full measurement window.</summary>
+    private const int DetectionMs = 1000;
+
     private readonly RoundTripMonitor _roundTrips = state.RoundTrips;
+
+    // The last probe round of the round-trip monitor that the policy has seen.
     private long _round = state.RoundTrips.Round;
     private long _shortOfCapacitySinceMs = long.MaxValue;
 
@@ -37,6 +42,8 @@ internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
     // The commit index as it was between one and two election timeouts ago. A follower that has reached this index
     // counts as caught up.
     private long _caughtUpIndex = state.Log.Last.Index;
+
+    // The next value of _caughtUpIndex, and the time from which it applies.
     private (long Index, long FromMs) _nextCaughtUp;
 
     // The last leadership transfer that the policy started. A recorded transfer is either still running or has failed.
@@ -58,7 +65,7 @@ internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
         if (isNewRound)
         {
             _round = _roundTrips.Round;
-            Observe();
+            ObserveProbeRound();
         }
 
         // All members hold the same data, so they tend to run out of disk space or memory at the same time. Wait two
@@ -133,12 +140,14 @@ internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
     private static bool IsCloseTo(long roundTripMs, long referenceMs) =>
         roundTripMs <= referenceMs + (referenceMs / 2) + ToleranceMs;
 
+    // In these two methods, each voter counts as 1 for yes or 0 for no.
     private bool HasMajorityInProgress() =>
-        replicator.ReachedByMajority(1, follower => replicator.IsResponsive(follower) && !follower.IsStalled ? 1 : 0)
-        > 0;
+        replicator.ReachedByMajority(own: 1, follower =>
+            replicator.IsResponsive(follower) && !follower.IsStalled ? 1 : 0
+        ) > 0;
 
     private bool HasHealthyMajorityWithoutLeader() =>
-        replicator.ReachedByMajority(0, follower => CouldStoreEntries(follower) ? 1 : 0) > 0;
+        replicator.ReachedByMajority(own: 0, follower => CouldStoreEntries(follower) ? 1 : 0) > 0;
 
     // True if nothing on the follower itself explains a stall: its disk works and has space, and it has applied what it
     // can.
@@ -155,7 +164,7 @@ internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
             .Where(follower => state.Configuration.KeepsVote(follower.Id) && CouldStoreEntries(follower))
             .MaxBy(follower => (follower.MatchIndex, Rank(follower)));
 
-    private void Observe()
+    private void ObserveProbeRound()
     {
         if (state.NowMs >= _nextCaughtUp.FromMs)
         {
@@ -184,9 +193,8 @@ internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
         _slowMs = isSlow ? _slowMs + RoundTripMonitor.IntervalMs : 0;
         _notSlowMs = isSlow ? 0 : _notSlowMs + RoundTripMonitor.IntervalMs;
 
-        // Before resetting the backoff, wait until the round-trip samples from before the election have expired. Add
-        // one second to the measurement window, so that the policy has time to detect a slow leader.
-        if (_notSlowMs >= RoundTripMonitor.WindowMs + 1000)
+        // Before resetting the backoff, wait until the round-trip samples from before the election have expired.
+        if (_notSlowMs >= RoundTripMonitor.WindowMs + DetectionMs)
         {
             state.Backoff.LedWell();
         }
@@ -199,20 +207,24 @@ internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
             StepDownReason.SlowLinks => HealthOf(follower) is { } report
                 && IsFarAbove(_roundTrips.AtLeastMs, report.RoundTripMs)
                 && (IsDegraded || PriorityOf(follower.Id) >= PriorityOf(state.Id)),
-            StepDownReason.Priority => PriorityOf(follower.Id) > PriorityOf(state.Id) && IsProven(follower),
+            StepDownReason.Priority => PriorityOf(follower.Id) > PriorityOf(state.Id)
+                && HasBeenHealthyLongEnough(follower),
             _ => true,
         };
 
+    // The follower with the higher rank is the better successor. The fields are compared in order.
     private (int Health, int Priority, bool IsFastest, long MatchIndex) Rank(Progress follower)
     {
         VoterHealthReport? report = HealthOf(follower);
+
+        // The cases go from worst to best. Only the order of the numbers matters.
         int health = follower switch
         {
             { MayLead: false } => 0,
             { Capacity.IsEnough: false } => 1,
             _ when report is null => 2,
             _ when !HasGoodLinks(report.Value) => 3,
-            _ => IsProven(follower) ? 5 : 4,
+            _ => HasBeenHealthyLongEnough(follower) ? 5 : 4,
         };
         return (
             health,
@@ -236,12 +248,13 @@ internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
         IsCloseTo(report.RoundTripMs, Math.Max(report.BaselineMs, _fastestMs))
         && report.ReachedVoters >= _roundTrips.ReachedVoters;
 
-    private bool IsProven(Progress follower) =>
+    private bool HasBeenHealthyLongEnough(Progress follower) =>
         HealthOf(follower) is { } report && follower.HealthyMs >= report.ReturnDelayMs;
 
     private int PriorityOf(NodeId id) => state.Configuration.Find(id)?.LeaderPriority ?? 0;
 
-    // Back off exponentially after failed transfers, because every attempt blocks writes.
+    // Records a transfer and returns it, or returns null during the backoff after a failed one. The backoff is
+    // exponential, because every attempt blocks writes.
     private (StepDownReason, Progress)? Attempt(StepDownReason reason, Progress successor)
     {
         long pauseMs = 2L * state.Options.MaxElectionTimeoutMs;

@@ -74,9 +74,9 @@ internal sealed class LeadershipTransfer(CoreState state, Replicator replicator)
     /// <summary>Starts a transfer if the policy wants another leader.</summary>
     public void Tick()
     {
-        if (Target.IsNone && _policy.Decide() is var (reason, successor))
+        if (Target.IsNone && _policy.Decide() is { } transfer)
         {
-            Start(reason, successor.Id);
+            Start(transfer.Reason, transfer.Successor.Id);
         }
     }
 

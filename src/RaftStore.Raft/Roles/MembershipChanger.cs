@@ -7,13 +7,14 @@ namespace RaftStore.Raft.Roles;
 
 /// <summary>
 /// The leader's side of membership changes (thesis ch. 4). This class validates requests, leaves joint configurations,
-/// promotes learners that have caught up, and replaces dead voters by spares.
+/// promotes learners that have caught up, and replaces dead voters by spares. A spare is a learner that waits for a
+/// free place among the voters.
 /// </summary>
 internal sealed class MembershipChanger(CoreState state, Replicator replicator)
 {
     /// <summary>
-    /// A silent spare stays for at least this many milliseconds, even with a shorter grace period. A node is added
-    /// before it runs, and on an overloaded machine it has taken seven seconds to start.
+    /// A silent spare stays for at least this many milliseconds, even if <see cref="RaftOptions.DeadMemberTimeoutMs"/>
+    /// is shorter. A node is added before it runs, and on an overloaded machine it has taken seven seconds to start.
     /// </summary>
     private const long MinSpareSilenceMs = 10_000;
 
@@ -111,8 +112,10 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
             if (Current.IsLearner(follower.Id))
             {
                 follower.SilentMs = replicator.IsResponsive(follower) ? 0 : follower.SilentMs + elapsedMs;
-                _expired ??=
-                    follower.IsReadReplica && follower.SilentMs >= state.Options.ReadReplicaTimeoutMs ? follower : null;
+                if (follower.IsReadReplica && follower.SilentMs >= state.Options.ReadReplicaTimeoutMs)
+                {
+                    _expired ??= follower;
+                }
             }
         }
     }
@@ -145,8 +148,8 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
         return next is null || replaced.IsNone ? next : WithSuccessorsAsSpares(replaced, next);
     }
 
-    // An operator may have announced another successor for the dead voter. That learner has come too late, and must not
-    // become one voter too many.
+    // An operator may have added another learner to replace the same dead voter. That learner becomes a spare, because
+    // promoting it too would give the cluster one voter too many.
     private static Configuration WithSuccessorsAsSpares(NodeId replaced, Configuration next) =>
         next.Map(member => member.Replaces == replaced && member.AutoPromote ? member with { IsSpare = true } : member);
 
@@ -171,7 +174,8 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
             )
         )
         {
-            // A new machine often gets the name or the address of the one that it succeeds.
+            // Only a spare may reuse a name or an address, and only a dead voter's. A new machine often gets the name
+            // or the address of the one that it replaces.
             if (!isSpare || !Current.IsVoter(member.Id) || !_spares.IsDead(member.Id))
             {
                 return (MembershipStatus.NameOrAddressTaken, null, member.Id);
@@ -231,6 +235,7 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
             return (MembershipStatus.NotCaughtUp, null);
         }
 
+        // CanHoldStore returns null while the answer is unknown. The promotion is then pending, not refused for good.
         if (!force && state.CanHoldStore(learner.Id) is not true and var canHold)
         {
             return (canHold is null ? MembershipStatus.ChangePending : MembershipStatus.TooSmall, null);
@@ -280,6 +285,7 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
             return (MembershipStatus.NoSuchMember, null, update.Id);
         }
 
+        // Instance 0 means that no node has claimed this member yet.
         if (update.Instance is { } claim && member.Instance != 0 && member.Instance != claim)
         {
             return (MembershipStatus.ClaimedByAnother, null, update.Id);

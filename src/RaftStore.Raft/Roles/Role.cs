@@ -65,7 +65,7 @@ internal abstract class Role(CoreState state)
         ReadOnlySpan<ReadOnlyMemory<byte>> commands,
         ReadOnlySpan<EntryOrigin> origins,
         long lengthBytes
-    ) => new(ProposeStatus.NotLeader, 0, 0);
+    ) => new(ProposeStatus.NotLeader, FirstIndex: 0, Term: 0);
 
     public virtual void ReadIndex(ReadId id) => State.Output.Pending.FailedReads.Add(new FailedRead(id));
 
@@ -80,9 +80,8 @@ internal abstract class Role(CoreState state)
     {
         State.Evidence.Disconnected(peer);
         NodeId suspect = State.Evidence.Suspect;
-        return LeaderId.IsNone && !suspect.IsNone && !State.Evidence.IsConclusive(suspect)
-            ? Follower.Resume(State, suspect)
-            : this;
+        bool isInFailover = LeaderId.IsNone && !suspect.IsNone;
+        return isInFailover && !State.Evidence.IsConclusive(suspect) ? Follower.Resume(State, suspect) : this;
     }
 
     /// <summary>Called when there is evidence that a peer's process has ended.</summary>
@@ -95,7 +94,7 @@ internal abstract class Role(CoreState state)
     public virtual Role PreVoted(NodeId rival, bool granted) => this;
 
     public virtual MembershipResult ChangeMembership(MembershipChange change) =>
-        new(MembershipStatus.NotLeader, NodeId.None, 0, 0);
+        new(MembershipStatus.NotLeader, NodeId.None, Index: 0, Term: 0);
 
     public virtual TransferStatus TransferLeadership(NodeId target) => TransferStatus.NotLeader;
 
@@ -129,12 +128,17 @@ internal abstract class Role(CoreState state)
             return new Candidate(State);
         }
 
-        return (!State.Capacity.IsEnough || State.Backoff.HasStalled) && State.Election.TryYield()
-            ? this
-            : new TimeoutPreCandidate(State);
+        // A node that is unfit to lead lets the others campaign first.
+        bool isUnfit = !State.Capacity.IsEnough || State.Backoff.HasStalled;
+        if (isUnfit && State.Election.TryYield())
+        {
+            return this;
+        }
+
+        return new TimeoutPreCandidate(State);
     }
 
     /// <summary>Refuses a ReadIndex request, because this node is not the leader.</summary>
     protected void RefuseRead(ReadIndexRequest request) =>
-        State.Output.Send(new ReadIndexResponse(State.Id, request.From, State.Term, request.Id, -1));
+        State.Output.Send(new ReadIndexResponse(State.Id, request.From, State.Term, request.Id, Index: -1));
 }

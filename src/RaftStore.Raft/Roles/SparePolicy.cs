@@ -6,8 +6,9 @@ using RaftStore.Raft.State;
 namespace RaftStore.Raft.Roles;
 
 /// <summary>
-/// Decides which members are dead, and which place among the voters a spare may take (ADR 54). A bad decision cannot
-/// break Raft's safety, because it only leads to an ordinary membership change.
+/// Decides which members are dead, and which place among the voters a spare may take (ADR 54). A spare is a learner
+/// that waits for such a place. A bad decision cannot break Raft's safety, because it only leads to an ordinary
+/// membership change.
 /// </summary>
 internal sealed class SparePolicy(CoreState state, Replicator replicator)
 {

@@ -115,6 +115,7 @@ internal sealed class CoreState
     /// <summary>True once the process is about to stop.</summary>
     public bool IsDraining { get; set; }
 
+    /// <summary>The evidence that the leader has failed.</summary>
     public LeaderFailureDetector Evidence { get; }
 
     public LeaderSilenceTimer LeaderSilence { get; }

@@ -3,18 +3,19 @@ using RaftStore.Raft.Protocol;
 namespace RaftStore.Raft.State;
 
 /// <summary>
-/// Decides when a follower gives up a leader that sends nothing (ADR 59). When a heartbeat is overdue, the follower
-/// probes the leader. The time for a response follows the round trips, syncs and pauses that this node has seen.
+/// Decides when a follower treats a silent leader as failed (ADR 59). When a heartbeat is overdue, the follower probes
+/// the leader. The probe's timeout grows with the round trips and disk syncs that this node has measured. It also
+/// includes a margin, which rises after a late message from the leader and then decays.
 /// </summary>
 /// <remarks>
-/// The time runs from the probe, and not from the last message. So a pause of this node is not mistaken for one of its
+/// The timeout starts at the probe, not at the last message. So a pause of this node is not mistaken for a pause of its
 /// leader.
 /// </remarks>
 internal sealed class LeaderSilenceTimer(CoreState state)
 {
     /// <summary>
-    /// The shortest time for a response. Frequent heartbeats do not lower it, because a process pauses for just as
-    /// long.
+    /// The shortest timeout for a probe. Frequent heartbeats do not lower it, because they do not shorten a process's
+    /// pauses.
     /// </summary>
     private const int MinProbeTimeoutMs = 100;
 
@@ -26,9 +27,11 @@ internal sealed class LeaderSilenceTimer(CoreState state)
 
     private NodeId _leader;
     private long _heardMs;
+
+    // When the leader was probed; null if it has not been probed since its last message.
     private long? _probedMs;
 
-    // The leader that was last given up, and until when a message from it proves that to be a false alarm.
+    // The last leader that this timer declared failed. A message from it before the given time shows a false alarm.
     private NodeId _givenUp;
     private long _falseAlarmUntilMs;
 
@@ -36,9 +39,9 @@ internal sealed class LeaderSilenceTimer(CoreState state)
     private long _marginEndMs;
 
     /// <summary>
-    /// The longest silence that this node accepts, in milliseconds. At the minimum election timeout, it leaves the
-    /// decision to the election timer. So does a node that knows no round trip to a quorum, because it is no voter or
-    /// is cut off itself.
+    /// The longest silence that this node accepts, in milliseconds. If that equals the minimum election timeout, the
+    /// election timer decides instead. This is always so for a node that knows no round trip to a quorum, because it is
+    /// not a voter or is cut off itself.
     /// </summary>
     public long TimeoutMs =>
         state.RoundTrips.AtLeastMs < 0 ? ElectionTimeoutMs : Math.Min(ElectionTimeoutMs, OverdueMs + ProbeTimeoutMs);
@@ -59,17 +62,19 @@ internal sealed class LeaderSilenceTimer(CoreState state)
 
     private long ElectionTimeoutMs => state.Options.MinElectionTimeoutMs;
 
-    // By default, these three are equal. An operator who raises the election timeout expects longer pauses.
+    // The expected time between messages. By default, the three values are equal. The election timeout counts, because
+    // an operator who raises it expects longer pauses.
     private long IntervalMs =>
         Math.Max(MinProbeTimeoutMs, Math.Max(state.Options.HeartbeatIntervalMs, ElectionTimeoutMs / 10));
 
+    // A heartbeat is overdue once it is half an interval late.
     private long OverdueMs => IntervalMs * 3 / 2;
 
     // An election takes round trips and syncs. The more a false alarm would cost, the longer it pays to wait.
     private long ProbeTimeoutMs => IntervalMs + (2 * (state.RoundTrips.AtLeastMs + state.Durability.SyncMs)) + MarginMs;
 
-    // The margin shrinks at a steady rate, so that the largest one lasts as long as other leadership trouble is
-    // remembered.
+    // The margin shrinks at a steady rate. The largest margin, one election timeout, is gone after
+    // LeadershipBackoff.MemoryMs.
     private long MarginMs => Math.Max(0, _marginEndMs - state.NowMs) * ElectionTimeoutMs / LeadershipBackoff.MemoryMs;
 
     /// <summary>Starts the timer again, because a message has arrived from the leader.</summary>
@@ -112,7 +117,7 @@ internal sealed class LeaderSilenceTimer(CoreState state)
     }
 
     /// <summary>Probes the leader if it is overdue. Call this only while following it.</summary>
-    /// <returns>True if the leader is to be given up.</returns>
+    /// <returns>True if the leader counts as failed.</returns>
     public bool Tick()
     {
         if (state.NowMs < DueMs)

@@ -34,6 +34,7 @@ internal sealed class LeadershipBackoff(CoreState state)
     /// </summary>
     private const long MinSlowDelayMs = 2_000;
 
+    // The return delay after an unplanned loss of leadership. It doubles with each loss until _forgetAtMs.
     private long _lossDelayMs;
     private long _returnDelayMs = MinReturnDelayMs;
     private long _forgetAtMs = long.MinValue;

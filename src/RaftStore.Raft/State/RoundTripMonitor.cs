@@ -36,7 +36,11 @@ internal sealed class RoundTripMonitor(CoreState state)
     private PeerRoundTripState[] _peers = [];
     private long _previousTickMs;
     private long _nextRoundMs = long.MinValue;
+
+    // This node reports itself as healthy from this time on. A slow disk or a lost quorum postpones it.
     private long _healthyFromMs = long.MaxValue;
+
+    // When this node sent the newest probe that a quorum has responded to; -1 for none.
     private long _quorumStampMs = -1;
     private bool _hasNewResponses;
 
@@ -89,6 +93,7 @@ internal sealed class RoundTripMonitor(CoreState state)
             return false;
         }
 
+        // This node is the first witness.
         int witnesses = 1;
         foreach (PeerRoundTripState peer in _peers)
         {
@@ -105,7 +110,7 @@ internal sealed class RoundTripMonitor(CoreState state)
     public void LeaderFailed(NodeId leader) => Find(leader)?.Backoff.SteppedDown(StepDownReason.NewerTerm);
 
     /// <summary>True if the voter has responded to a probe that was sent after the given time.</summary>
-    public bool HasRespondedSince(NodeId voter, long timeMs) => Find(voter)?.StampMs > timeMs;
+    public bool HasRespondedSince(NodeId voter, long timeMs) => Find(voter) is { } peer && peer.StampMs > timeMs;
 
     /// <summary>Sends a probe. Only voters do that.</summary>
     public void Probe(NodeId member)
@@ -171,7 +176,7 @@ internal sealed class RoundTripMonitor(CoreState state)
         }
     }
 
-    // -1 stands for "unknown".
+    // The lower of two round trips. If one is unknown (-1), the result is the other.
     private static long Lower(long oneMs, long otherMs) =>
         oneMs < 0 || otherMs < 0 ? Math.Max(oneMs, otherMs) : Math.Min(oneMs, otherMs);
 
@@ -220,6 +225,8 @@ internal sealed class RoundTripMonitor(CoreState state)
         }
     }
 
+    // The send time of the newest probe that a majority has responded to. This node is not among the peers, and counts
+    // as responding at once.
     private long EchoedByMajority(ImmutableArray<NodeId> voters)
     {
         Span<long> stamps = stackalloc long[voters.Length];
@@ -272,7 +279,8 @@ internal sealed class RoundTripMonitor(CoreState state)
             Probe(spare.Id);
         }
 
-        if (ReachedVoters + 1 >= Majority.Of(configuration.Voters.Length))
+        int reachedWithSelf = ReachedVoters + 1;
+        if (reachedWithSelf >= Majority.Of(configuration.Voters.Length))
         {
             _silence.Advance(configuration.Voters.Where(voter => voter.Id != state.Id).Concat(spares), IntervalMs);
         }

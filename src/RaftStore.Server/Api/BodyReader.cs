@@ -114,9 +114,11 @@ internal sealed class BodyReader(MemoryBudget budget)
             Timeout.InfiniteTimeSpan,
             Timeout.InfiniteTimeSpan
         );
-        for (long nextStepBytes = 0; ; )
+        long nextStepBytes = 0;
+        while (true)
         {
-            long length = memory.SentBytes = body.Length + read.Buffer.Length;
+            long length = body.Length + read.Buffer.Length;
+            memory.SentBytes = length;
             long capacityBytes = context.Request.ContentLength ?? (long)BitOperations.RoundUpToPowerOf2((ulong)length);
             Problem? tooLong = await policy.BodyLimit(length);
             Problem? refused = tooLong ?? memory.AbortReason;
@@ -179,7 +181,8 @@ internal sealed class BodyReader(MemoryBudget budget)
     }
 
     /// <summary>
-    /// Otherwise the server would wait five more seconds for the rest of the body, which may never arrive.
+    /// Closes the connection soon after the response. Otherwise the server would wait five more seconds for the rest of
+    /// the body, which may never arrive.
     /// </summary>
     private static void CloseAfterResponse(HttpContext context)
     {

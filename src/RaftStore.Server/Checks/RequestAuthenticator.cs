@@ -45,7 +45,10 @@ internal sealed class RequestAuthenticator(Authenticator authenticator, Authoriz
         // Avoid context.Connection, which allocates an object that would stay in memory for as long as a watch is open.
         IHttpConnectionFeature? connection = context.Features.Get<IHttpConnectionFeature>();
         IPAddress? from = connection?.RemoteIpAddress;
-        Caller anonymous = new(0, null, from) { Connection = HashCode.Combine(from, connection?.RemotePort ?? 0) };
+        Caller anonymous = new(Account: 0, Name: null, from)
+        {
+            Connection = HashCode.Combine(from, connection?.RemotePort ?? 0),
+        };
         if (request.Permission == RequiredPermission.None)
         {
             return new((anonymous, null));
@@ -92,14 +95,12 @@ internal sealed class RequestAuthenticator(Authenticator authenticator, Authoriz
                 : authenticator.LogInAsync(anonymous, credentials[Basic.Length..], context.RequestAborted);
         }
 
-        return new(
-            (
-                rules is { IsEnabled: true } && !context.Request.Headers.ContainsKey(ProxiedHeader)
-                    ? authenticator.Identify(anonymous, rules, context.Connection.ClientCertificate)
-                    : anonymous,
-                null
-            )
-        );
+        if (rules is { IsEnabled: true } && !context.Request.Headers.ContainsKey(ProxiedHeader))
+        {
+            return new((authenticator.Identify(anonymous, rules, context.Connection.ClientCertificate), null));
+        }
+
+        return new((anonymous, null));
     }
 
     /// <summary>The token or the password of a request, as it was sent; null if there is none.</summary>

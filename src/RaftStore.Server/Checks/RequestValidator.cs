@@ -6,8 +6,8 @@ using RaftStore.Server.Responses;
 namespace RaftStore.Server.Checks;
 
 /// <summary>
-/// Rejects requests that have a wrong host or cluster id, ambiguous framing, dot segments, or an unsupported method,
-/// and Consul's.
+/// Rejects requests that have a wrong host or cluster id, ambiguous framing, dot segments, or an unsupported method.
+/// Also rejects requests that are meant for Consul.
 /// </summary>
 internal sealed class RequestValidator(ServerSettings settings, CommonHeaders common)
 {

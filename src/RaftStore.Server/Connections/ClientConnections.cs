@@ -44,7 +44,7 @@ internal sealed class ClientConnections
         _clients = clients;
         _settings = settings;
         _log = loggers.CreateLogger("RaftStore.Http");
-        MaxStreams = (int)Math.Clamp(settings.MaxMemoryBytes / MemoryBytesPerStream, 512, 16 << 10);
+        MaxStreams = (int)Math.Clamp(settings.MaxMemoryBytes / MemoryBytesPerStream, min: 512, max: 16 << 10);
         _pacer = new NewStreamPacer(MaxStreams);
         _maxByFiles = OpenFileLimit.MaxConnections(
             settings.MaxConnections,
@@ -147,7 +147,8 @@ internal sealed class ClientConnections
 
     private async Task AdmitAsync(ConnectionContext connection, ConnectionDelegate next)
     {
-        IDisposable? ofClient = ClientPipeWriter.Attach(
+        // A connection needs two permits: one within its client's limit, and then one within the node's limit.
+        IDisposable? clientPermit = ClientPipeWriter.Attach(
             connection,
             _node.Budget.SendBuffers,
             _clients,
@@ -155,11 +156,11 @@ internal sealed class ClientConnections
             _log
         );
         using ConnectionPermits permits = new(
-            ofClient is null ? null : Limiter.TryAcquire(connection, AddressOf(connection)),
-            ofClient,
+            clientPermit is null ? null : Limiter.TryAcquire(connection, AddressOf(connection)),
+            clientPermit,
             Supervisor
         );
-        if (ofClient is null)
+        if (clientPermit is null)
         {
             Limiter.NoteLimit(
                 "--client-connection-limit",
@@ -220,8 +221,9 @@ internal sealed class ClientConnections
     }
 
     /// <summary>
-    /// Kestrel notices a closed connection only by reading. It stops reading once further requests have filled its
-    /// buffer, so a request that waits, such as a watch, would outlast its client for good.
+    /// Aborts a busy HTTP/1.1 connection once its client has left. Kestrel notices a closed connection only by reading.
+    /// It stops reading once further requests have filled its buffer, so a request that waits, such as a watch, would
+    /// outlast its client for good.
     /// </summary>
     private void AbortWhenClientLeaves(ConnectionContext connection)
     {

@@ -20,6 +20,8 @@ internal sealed class ClientPipeReader(PipeReader input, ClientByteCounter? mete
     public const int ReadsAtOnce = 64;
 
     private int _reads;
+
+    /// <summary>The period in which <see cref="ActiveClientCounter"/> last counted this connection.</summary>
     private int _noted;
 
     /// <summary>
@@ -39,8 +41,9 @@ internal sealed class ClientPipeReader(PipeReader input, ClientByteCounter? mete
             return ReadInTurnAsync(reading, handshake);
         }
 
-        bool mustLeave = ++_reads % ReadsAtOnce == 0 || (reading.IsCompleted && NodeRuntime.IsEventLoopThread);
-        return mustLeave ? ReadElsewhereAsync(reading) : reading;
+        _reads++;
+        bool mustYield = _reads % ReadsAtOnce == 0 || (reading.IsCompleted && NodeRuntime.IsEventLoopThread);
+        return mustYield ? ReadOnThreadPoolAsync(reading) : reading;
     }
 
     /// <inheritdoc/>
@@ -92,7 +95,7 @@ internal sealed class ClientPipeReader(PipeReader input, ClientByteCounter? mete
     }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private static async ValueTask<ReadResult> ReadElsewhereAsync(ValueTask<ReadResult> reading)
+    private static async ValueTask<ReadResult> ReadOnThreadPoolAsync(ValueTask<ReadResult> reading)
     {
         ReadResult result = await reading;
         await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);

@@ -32,7 +32,9 @@ internal sealed class ClientPipeWriter(
 
     private ClientId _client = client;
 
-    /// <summary>What <see cref="SentBytes"/> will be when the announced bytes are sent.</summary>
+    /// <summary>
+    /// What <see cref="SentBytes"/> will be once the bytes announced by <see cref="Expect"/> are sent.
+    /// </summary>
     private long _expectedBytes;
 
     /// <inheritdoc/>
@@ -103,7 +105,10 @@ internal sealed class ClientPipeWriter(
     /// <inheritdoc/>
     public void NoteHeld(long bytes) => Memory.AddReserved(bytes);
 
-    /// <summary>Charges what the reservation has covered, and the connection still holds.</summary>
+    /// <summary>
+    /// Called after a request has released its reservation. Adding no work makes <see cref="Memory"/> charge what the
+    /// connection still holds.
+    /// </summary>
     public void NoteReleased() => Memory.AddWork(0);
 
     /// <summary>

@@ -24,6 +24,8 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
     /// </summary>
     private const int IdleMs = 1000;
 
+    private const int MaxLoggedSubjectLength = 200;
+
     private readonly LogThrottle _refusals = new(intervalMs: 1000);
     private readonly HandshakeQueue _handshakes = new(Environment.ProcessorCount, node.Host.Time);
 
@@ -78,8 +80,8 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
     /// <exception cref="OperationCanceledException">The client has given up.</exception>
     internal SslServerAuthenticationOptions OptionsFor(ConnectionContext connection)
     {
-        // Otherwise, a queue that is longer than the clients' timeout would serve only clients that have left, for as
-        // long as they retry.
+        // Skip a client that has left. Otherwise, once the queue is longer than the clients' timeout, it would serve
+        // only clients that have left, for as long as they retry.
         connection.ConnectionClosed.ThrowIfCancellationRequested();
         TlsCredentials current = files.Current;
         return new SslServerAuthenticationOptions
@@ -118,9 +120,9 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
 
         if (fault is not null && _refusals.TryPass(Environment.TickCount64, out int suppressed))
         {
-            // Anybody can choose the subject.
+            // Anybody can choose the subject, so shorten it and remove control characters before it is logged.
             string subject = string.Concat(
-                (certificate?.Subject ?? "").Take(200).Where(letter => !char.IsControl(letter))
+                (certificate?.Subject ?? "").Take(MaxLoggedSubjectLength).Where(letter => !char.IsControl(letter))
             );
             SecurityLog.ClientRefused(
                 log,
@@ -165,5 +167,6 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
     }
 
     /// <summary>Marks a connection whose client presented a certificate.</summary>
+    /// <param name="End">Cancelled when the certificate's CA is removed.</param>
     private sealed record CertificateFeature(CancellationToken End);
 }

@@ -25,6 +25,8 @@ internal sealed class CoalescingWriter(IDuplexPipe transport, ConnectionMemory m
     );
 
     private readonly PipeWriter _direct = transport.Output;
+
+    /// <summary>The pipe for combined responses; null until it is first needed.</summary>
     private PipeWriter? _queue;
     private PipeWriter? _target;
     private Task _draining = Task.CompletedTask;

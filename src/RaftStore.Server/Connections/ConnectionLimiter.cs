@@ -56,7 +56,12 @@ internal sealed class ConnectionLimiter(ILogger log)
             {
                 (IPAddress greediest, HashSet<ConnectionSlot> slots) = _byAddress.MaxBy(held => held.Value.Count);
                 NoteLimit(_source, Limit, greediest, slots.Count);
+
+                // Prefer an idle connection, and among those the least recently used.
                 replaced = slots.MinBy(held => (held.IsBusy, held.UsedMs))!;
+
+                // Eviction is fair if the greediest address keeps at least as many connections as the new one will
+                // have.
                 bool isFair = slots.Count > (_byAddress.GetValueOrDefault(address)?.Count ?? 0) + 1;
                 if (!isFair && (replaced.IsBusy || Environment.TickCount64 - replaced.UsedMs < MinIdleMs))
                 {
@@ -66,7 +71,13 @@ internal sealed class ConnectionLimiter(ILogger log)
                 Release(replaced);
             }
 
-            (CollectionsMarshal.GetValueRefOrAddDefault(_byAddress, address, out _) ??= []).Add(slot);
+            ref HashSet<ConnectionSlot>? ofAddress = ref CollectionsMarshal.GetValueRefOrAddDefault(
+                _byAddress,
+                address,
+                out _
+            );
+            ofAddress ??= [];
+            ofAddress.Add(slot);
             Count++;
         }
 
@@ -106,8 +117,11 @@ internal sealed class ConnectionLimiter(ILogger log)
     {
         private readonly ConnectionSlot? _slot;
 
-        public BusyConnectionScope(HttpContext context) =>
-            (_slot = context.Features.Get<ConnectionSlot>())?.CountRequests(1);
+        public BusyConnectionScope(HttpContext context)
+        {
+            _slot = context.Features.Get<ConnectionSlot>();
+            _slot?.CountRequests(1);
+        }
 
         public void Dispose() => _slot?.CountRequests(-1);
     }

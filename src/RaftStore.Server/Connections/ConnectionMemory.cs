@@ -20,7 +20,11 @@ internal sealed class ConnectionMemory(MemoryLimiter limiter, IEvictable transfe
 
     private readonly Lock _gate = new();
     private readonly Stack<MemoryLimiter.Permit> _permits = [];
+
+    /// <summary>Permits beyond the limit, for memory that is already allocated and so cannot be refused.</summary>
     private readonly Stack<MemoryLimiter.Permit> _overdrafts = [];
+
+    // Work waits for this node, and buffers wait for the client. Reserved bytes are already charged to requests.
     private long _workBytes;
     private long _bufferBytes;
     private long _reservedBytes;
@@ -57,7 +61,7 @@ internal sealed class ConnectionMemory(MemoryLimiter limiter, IEvictable transfe
                 _workBytes += bytes;
             }
 
-            Settle();
+            AdjustPermits();
             return fits;
         }
     }
@@ -68,7 +72,7 @@ internal sealed class ConnectionMemory(MemoryLimiter limiter, IEvictable transfe
         lock (_gate)
         {
             _workBytes += bytes;
-            Settle();
+            AdjustPermits();
         }
     }
 
@@ -80,7 +84,7 @@ internal sealed class ConnectionMemory(MemoryLimiter limiter, IEvictable transfe
         {
             _bufferBytes += bytes;
             _workBytes -= endedWorkBytes;
-            Settle();
+            AdjustPermits();
         }
     }
 
@@ -139,7 +143,7 @@ internal sealed class ConnectionMemory(MemoryLimiter limiter, IEvictable transfe
     }
 
     /// <summary>Makes the permits match the memory, or ends the connection if not even an overdraft is left.</summary>
-    private void Settle()
+    private void AdjustPermits()
     {
         long neededBytes = UnreservedBytes;
         while (!_isClosed && GrantedBytes + OverdraftBytes < neededBytes && !TryGrowTo(neededBytes - OverdraftBytes))

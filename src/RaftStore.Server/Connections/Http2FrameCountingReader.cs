@@ -30,12 +30,15 @@ internal sealed class Http2FrameCountingReader(
 
     private static readonly LogThrottle Floods = new(intervalMs: 10_000);
 
+    /// <summary>The bytes that Kestrel got from the last read.</summary>
     private ReadOnlySequence<byte> _read;
 
     /// <summary>The bytes that are counted, and that Kestrel has not consumed yet.</summary>
     private long _countedBytes;
 
     private bool _isOverBudget;
+
+    /// <summary>True while this connection counts as a burst in the <see cref="NewStreamPacer"/>.</summary>
     private bool _isInBurst;
 
     /// <inheritdoc/>
@@ -82,7 +85,7 @@ internal sealed class Http2FrameCountingReader(
             && (reading.IsCompleted || retained.NewCount > NewStreamPacer.MinStreams)
         )
         {
-            // Go to the end of the thread pool's common queue, behind those streams.
+            // Let the streams from the last read run first: go to the end of the thread pool's common queue.
             await Task.Yield();
             retained.ChargeRejected(Environment.TickCount64);
         }

@@ -27,6 +27,9 @@ internal sealed class Http2FrameRateLimiter(int maxStreams, RetainedStreams? ret
 
     private const int PrefaceBytes = 24;
     private const int HeaderBytes = 9;
+    private const int TypeOffset = 3;
+    private const int FlagsOffset = 4;
+    private const int StreamOffset = 5;
     private const byte EndStreamFlag = 1;
     private const byte PaddedFlag = 8;
     private const int MaxPaddingBytes = 256;
@@ -48,17 +51,24 @@ internal sealed class Http2FrameRateLimiter(int maxStreams, RetainedStreams? ret
     /// </summary>
     private const int SentBytesPerReply = 5;
 
+    // The next header, how much of it has arrived, and how many bytes of payload or preface still come before it.
     private readonly byte[] _header = new byte[HeaderBytes];
     private int _headerBytes;
     private long _skipBytes = PrefaceBytes;
     private int _lastStream;
     private int _lastStreamBeforeRead;
     private bool _readHasPing;
+
+    // The client's control frames so far, minus the allowance for its streams.
     private long _replies;
+
+    // The current second, and the three counts that start again with each second.
     private long _second;
     private int _waste;
     private int _rapidResets;
     private int _unservedStreams;
+
+    // The valid requests since the last read.
     private int _requests;
     private volatile bool _isGrpcClient;
 
@@ -87,7 +97,8 @@ internal sealed class Http2FrameRateLimiter(int maxStreams, RetainedStreams? ret
     /// <summary>True if the last bytes have opened a stream.</summary>
     public bool HasNewStreams => _lastStream > _lastStreamBeforeRead;
 
-    private int Stream => BinaryPrimitives.ReadInt32BigEndian(_header.AsSpan(5)) & int.MaxValue;
+    /// <summary>The stream id in the current header, without the reserved top bit.</summary>
+    private int Stream => BinaryPrimitives.ReadInt32BigEndian(_header.AsSpan(StreamOffset)) & int.MaxValue;
 
     /// <summary>
     /// Records a valid request. Kestrel does not report malformed streams. Every new stream counts against the rate
@@ -125,10 +136,11 @@ internal sealed class Http2FrameRateLimiter(int maxStreams, RetainedStreams? ret
         SequenceReader<byte> reader = new(read);
         while (TryReadHeader(ref reader))
         {
-            _skipBytes = BinaryPrimitives.ReadUInt32BigEndian(_header) >> 8;
+            _skipBytes = PayloadBytesOf(_header);
+            // Before IsWaste, which advances _lastStream.
             TrackStream(nowMs);
             _waste += IsWaste(lengthBytes: _skipBytes, sentBytes) ? 1 : 0;
-            _waste += (FrameType)_header[3] == FrameType.Settings ? (int)_skipBytes / MaxSettingsBytes : 0;
+            _waste += (FrameType)_header[TypeOffset] == FrameType.Settings ? (int)_skipBytes / MaxSettingsBytes : 0;
         }
 
         return !IsFlood;
@@ -152,17 +164,20 @@ internal sealed class Http2FrameRateLimiter(int maxStreams, RetainedStreams? ret
                 break;
             }
 
-            if ((FrameType)header[3] == FrameType.Headers && --streams < 0)
+            if ((FrameType)header[TypeOffset] == FrameType.Headers && --streams < 0)
             {
                 return reader.Consumed;
             }
 
-            skipBytes = HeaderBytes - knownBytes + (BinaryPrimitives.ReadUInt32BigEndian(header) >> 8);
+            skipBytes = HeaderBytes - knownBytes + PayloadBytesOf(header);
             knownBytes = 0;
         }
 
         return read.Length;
     }
+
+    /// <summary>The first 24 bits of a header.</summary>
+    private static uint PayloadBytesOf(ReadOnlySpan<byte> header) => BinaryPrimitives.ReadUInt32BigEndian(header) >> 8;
 
     private bool TryReadHeader(ref SequenceReader<byte> reader)
     {
@@ -183,13 +198,13 @@ internal sealed class Http2FrameRateLimiter(int maxStreams, RetainedStreams? ret
 
     private void TrackStream(long nowMs)
     {
-        FrameType type = (FrameType)_header[3];
+        FrameType type = (FrameType)_header[TypeOffset];
         if (type == FrameType.Headers && Stream > _lastStream)
         {
             retained?.Open(Stream);
         }
 
-        if (type is FrameType.Data or FrameType.Headers && (_header[4] & EndStreamFlag) != 0)
+        if (type is FrameType.Data or FrameType.Headers && (_header[FlagsOffset] & EndStreamFlag) != 0)
         {
             retained?.EndBody(Stream, nowMs);
         }
@@ -200,14 +215,15 @@ internal sealed class Http2FrameRateLimiter(int maxStreams, RetainedStreams? ret
         }
     }
 
+    /// <summary>Counts the current frame, and returns true if it is unnecessary.</summary>
     private bool IsWaste(long lengthBytes, long sentBytes)
     {
         int stream = Stream;
-        switch ((FrameType)_header[3])
+        switch ((FrameType)_header[TypeOffset])
         {
             case FrameType.Data:
-                return lengthBytes <= ((_header[4] & PaddedFlag) == 0 ? 0 : MaxPaddingBytes)
-                    && (_header[4] & EndStreamFlag) == 0;
+                return lengthBytes <= ((_header[FlagsOffset] & PaddedFlag) == 0 ? 0 : MaxPaddingBytes)
+                    && (_header[FlagsOffset] & EndStreamFlag) == 0;
             case FrameType.Headers when stream > _lastStream:
                 _lastStream = stream;
                 _replies -= RepliesPerStream;

@@ -6,8 +6,9 @@ using Microsoft.AspNetCore.Http.Features;
 namespace RaftStore.Server.Connections;
 
 /// <summary>
-/// Gives Kestrel the buffers of one HTTP/2 connection, and charges each until it is returned. Every byte of every
-/// stream passes through them, in both directions, so no endpoint can avoid the charge. Thread-safe.
+/// Gives Kestrel the buffers of one HTTP/2 connection, and counts each against its <see cref="ConnectionMemory"/> until
+/// it is returned. Every byte of every stream passes through them, in both directions, so no endpoint can avoid the
+/// charge. Thread-safe.
 /// </summary>
 internal sealed class MeteredMemoryPool(MemoryPool<byte> blocks, ConnectionMemory memory)
     : MemoryPool<byte>,

@@ -15,11 +15,12 @@ internal static unsafe partial class OpenSslDefaults
 {
     private const string Library = "libssl.so.3";
 
-    // From OpenSSL's crypto.h and ssl.h.
+    // From OpenSSL's crypto.h, ssl.h and opensslv.h.
     private const int ExIndexSslCtx = 1;
     private const int CtrlMode = 33;
     private const int ModeReleaseBuffers = 0x10;
     private const int VerifyNone = 0;
+    private const int MajorVersionShift = 28;
 
     /// <summary>True if OpenSSL itself keeps sessions with client certificates from being resumed.</summary>
     public static bool AreApplied { get; private set; }
@@ -30,8 +31,8 @@ internal static unsafe partial class OpenSslDefaults
     public static void Apply() =>
         AreApplied =
             OperatingSystem.IsLinux()
-            && SafeEvpPKeyHandle.OpenSslVersion >> 28 == 3
-            && AddConstructor(ExIndexSslCtx, 0, 0, &OnNewContext, 0, 0) >= 0;
+            && SafeEvpPKeyHandle.OpenSslVersion >> MajorVersionShift == 3
+            && AddConstructor(ExIndexSslCtx, number: 0, pointer: 0, &OnNewContext, onCopy: 0, onFree: 0) >= 0;
 
     [UnmanagedCallersOnly]
     private static void OnNewContext(nint context, nint item, nint data, int index, nint number, nint pointer)

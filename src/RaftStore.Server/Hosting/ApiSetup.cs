@@ -39,7 +39,7 @@ internal static class ApiSetup
         services.AddStoreApi();
     }
 
-    /// <summary>Registers those that the simulator uses too.</summary>
+    /// <summary>Registers the part of these dependencies that the simulator uses too.</summary>
     public static void AddStoreApi(this IServiceCollection services)
     {
         services
@@ -59,7 +59,8 @@ internal static class ApiSetup
         app.UseRouting();
         app.UseApiMiddleware();
 
-        // Declare all instruments first, because etcd's metrics are aliases of them.
+        // Resolving these services declares their instruments. Do that first, because etcd's metrics are aliases of
+        // them.
         app.Services.GetRequiredService<INodeObserver>();
         app.Services.GetRequiredService<RequestTelemetry>();
         app.Services.GetRequiredService<ServerMetrics>().Declare();

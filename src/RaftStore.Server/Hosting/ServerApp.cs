@@ -38,8 +38,8 @@ internal static class ServerApp
     /// </summary>
     private static readonly MinDataRate SlowestRate = new(bytesPerSecond: 1024, gracePeriod: TimeSpan.FromSeconds(5));
 
-    private static readonly Encoding Digits = new ContentLengthHeaderEncoding();
-    private static readonly Encoding Authority = new AuthorityHeaderEncoding();
+    private static readonly Encoding ContentLengthEncoding = new ContentLengthHeaderEncoding();
+    private static readonly Encoding AuthorityEncoding = new AuthorityHeaderEncoding();
 
     /// <summary>Builds the app without starting it or writing to disk.</summary>
     public static WebApplication Build(
@@ -149,8 +149,8 @@ internal static class ServerApp
         kestrel.RequestHeaderEncodingSelector = static name =>
             name switch
             {
-                "Content-Length" => Digits,
-                ":authority" => Authority,
+                "Content-Length" => ContentLengthEncoding,
+                ":authority" => AuthorityEncoding,
                 _ => null,
             };
         kestrel.ConfigureEndpointDefaults(connections.Configure);
@@ -160,6 +160,7 @@ internal static class ServerApp
         limits.Http2.InitialConnectionWindowSize = kestrel
             .ApplicationServices.GetRequiredService<NodeHost>()
             .Budget.ReceiveWindowBytes;
+        // One stream may use three quarters of the connection's window, which leaves room for the others.
         limits.Http2.InitialStreamWindowSize = limits.Http2.InitialConnectionWindowSize / 4 * 3;
         limits.MaxRequestBodySize = Kv.HardLimits.MaxValueBytes;
         limits.MaxRequestLineSize = MaxRequestLineBytes;

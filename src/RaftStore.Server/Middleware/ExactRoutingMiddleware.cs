@@ -128,6 +128,19 @@ internal sealed class ExactRoutingMiddleware
     private static bool Serves(RouteEndpoint endpoint, RequestTarget target, bool isMetricsPort) =>
         Matches(endpoint.RoutePattern, target.Path) && (!isMetricsPort || PolicyOf(endpoint).IsOnMetricsPort);
 
+    /// <summary>A pattern as error messages show it, such as <c>/v1/kv/KEY</c>.</summary>
+    private static string Describe(RoutePattern pattern)
+    {
+        IEnumerable<string> segments = pattern
+            .PathSegments.Select(segment => segment.Parts[0])
+            .Select(part =>
+                part is RoutePatternParameterPart parameter
+                    ? parameter.Name.ToUpperInvariant()
+                    : ((RoutePatternLiteralPart)part).Content
+            );
+        return "/" + string.Join('/', segments);
+    }
+
     private static Endpoint NotFound(string detail, IErrorFormat format) =>
         new(
             context =>
@@ -163,18 +176,7 @@ internal sealed class ExactRoutingMiddleware
         }
 
         string allow = string.Join(", ", atPath.SelectMany(MethodsOf));
-        string example =
-            "/"
-            + string.Join(
-                '/',
-                atPath[0]
-                    .RoutePattern.PathSegments.Select(segment => segment.Parts[0])
-                    .Select(part =>
-                        part is RoutePatternParameterPart parameter
-                            ? parameter.Name.ToUpperInvariant()
-                            : ((RoutePatternLiteralPart)part).Content
-                    )
-            );
+        string example = Describe(atPath[0].RoutePattern);
         return new ApiRequest(target, PolicyOf(atPath[0]))
         {
             WrongMethod = new Problem(

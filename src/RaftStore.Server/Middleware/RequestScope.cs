@@ -14,8 +14,8 @@ using RaftStore.Services.Audit;
 namespace RaftStore.Server.Middleware;
 
 /// <summary>
-/// Wraps each request. Charges its stream, makes the checks that all endpoints share, writes any error response, and
-/// records the request in the metrics, the trace and the audit log. Thread-safe.
+/// Wraps each request. Charges its HTTP/2 stream to the connection's memory, makes the checks that all endpoints share,
+/// writes any error response, and records the request in the metrics, the trace and the audit log. Thread-safe.
 /// </summary>
 internal sealed class RequestScope(
     RequestValidator validator,
@@ -108,8 +108,9 @@ internal sealed class RequestScope(
         context.Features.Get<ClientPipeWriter>() is { IsEvicted: true };
 
     /// <summary>
-    /// Kestrel does not send bytes that a handler wrote after its last flush. And over HTTP/2, only a flush waits for
-    /// the client, so that the request keeps what it has reserved until its response is read.
+    /// True if the response needs a last flush. Kestrel does not send bytes that a handler wrote after its last flush.
+    /// And over HTTP/2, only a flush waits for the client, so that the request keeps what it has reserved until its
+    /// response is read.
     /// </summary>
     private static bool MustFlush(HttpContext context) =>
         context.Response.HasStarted

@@ -75,7 +75,9 @@ internal sealed class WriteGuardMiddleware(RequestDelegate next)
     }
 
     private static bool TryParseAck(string text, string key, out long acknowledged) =>
-        Digits.TryParse(text, out acknowledged) && acknowledged < SessionKey.Parse(key)?.Sequence;
+        Digits.TryParse(text, out acknowledged)
+        && SessionKey.Parse(key) is { } session
+        && acknowledged < session.Sequence;
 
     private static string? ParseFence(string text, out long token)
     {

@@ -4,8 +4,9 @@ using RaftStore.Kv;
 namespace RaftStore.Server.Requests;
 
 /// <summary>
-/// A row of <see cref="Parameters"/>. The row checks a value, words the error, and describes the parameter to OpenAPI.
-/// A row holds no values: it reads them from the raw query, so a request needs no object for its parameters.
+/// A query parameter or request header: one row of the table <see cref="Parameters"/>. The row checks a value, words
+/// the error, and describes the parameter to OpenAPI. A row holds no values: it reads them from the raw query, so a
+/// request needs no object for its parameters.
 /// </summary>
 internal abstract class Parameter(string name, JsonSchemaType type, string description)
 {
@@ -39,6 +40,7 @@ internal abstract class Parameter(string name, JsonSchemaType type, string descr
     /// <returns>The error, or null.</returns>
     public static Problem? CheckQuery(RequestTarget target, ReadOnlySpan<Parameter> known, bool refusesRepeats = false)
     {
+        // One bit for each known parameter.
         ulong seen = 0;
         for (QueryReader given = new(target.Query); given.Next(); )
         {
@@ -86,7 +88,8 @@ internal abstract class Parameter(string name, JsonSchemaType type, string descr
     /// <summary>The error for an unknown parameter.</summary>
     public static Problem Unknown(ReadOnlySpan<char> name)
     {
-        string shown = name.Length <= 64 ? name.ToString() : string.Concat(name[..64], "…");
+        const int MaxShownLength = 64;
+        string shown = name.Length <= MaxShownLength ? name.ToString() : string.Concat(name[..MaxShownLength], "…");
         return shown == Parameters.Force.Name
             ? new Problem(
                 ProblemType.NotSupported,
@@ -150,8 +153,16 @@ internal sealed class Parameter<T>(
     public T? Of(RequestTarget target) => TryFind(target, out QueryReader given) ? parse(given) : default;
 
     /// <inheritdoc/>
-    public override Problem? Check(RequestTarget target, QueryReader given, bool isRepeated) =>
-        (isRepeated && IsSingle) || EqualityComparer<T?>.Default.Equals(parse(given), default) ? Malformed : null;
+    public override Problem? Check(RequestTarget target, QueryReader given, bool isRepeated)
+    {
+        if (isRepeated && IsSingle)
+        {
+            return Malformed;
+        }
+
+        bool isParsed = !EqualityComparer<T?>.Default.Equals(parse(given), default);
+        return isParsed ? null : Malformed;
+    }
 }
 
 /// <summary>
@@ -216,10 +227,9 @@ internal sealed class BytesParameter(string name, string description)
         }
 
         byte[] rented = ArrayPool<byte>.Shared.Rent(given.Value.Length);
-        string? complaint = Complaint(
-            Decode(given, rented.AsSpan(0, Math.Min(given.Value.Length, HardLimits.MaxKeyBytes)), out int length),
-            length
-        );
+        Span<byte> buffer = rented.AsSpan(0, Math.Min(given.Value.Length, HardLimits.MaxKeyBytes));
+        KeyDecodeResult decoding = Decode(given, buffer, out int length);
+        string? complaint = Complaint(decoding, length);
         ArrayPool<byte>.Shared.Return(rented);
         return complaint is null
             ? null

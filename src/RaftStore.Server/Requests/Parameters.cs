@@ -5,7 +5,7 @@ using RaftStore.Kv;
 namespace RaftStore.Server.Requests;
 
 /// <summary>
-/// The query parameters and request headers of the HTTP API. An endpoint lists its rows where it is mapped. Durations
+/// The query parameters and request headers of the HTTP API. Each endpoint lists those that it accepts. Durations
 /// are read as milliseconds. Only the health probes parse their own queries, as leniently as etcd does.
 /// </summary>
 internal static class Parameters
@@ -162,7 +162,7 @@ internal static class Parameters
         JsonSchemaType.String,
         "The lease of the lock claim to wait for.",
         "must be the id of your claim's lease.",
-        given => ParseNumber(given, 1, long.MaxValue)
+        given => ParseNumber(given, min: 1, max: long.MaxValue)
     );
 
     public static readonly Parameter<long?> Wait = Duration(
@@ -274,7 +274,7 @@ internal static class Parameters
         Func<long, bool>? allows = null
     ) =>
         new(name, JsonSchemaType.String, description, complaint, given =>
-            ApiDuration.TryParse(given.Value, out long ms) && allows?.Invoke(ms) != false ? ms : null
+            ApiDuration.TryParse(given.Value, out long ms) && (allows is null || allows(ms)) ? ms : null
         );
 
     private static Parameter<Moment> MomentOf(string name, string description) =>

@@ -24,10 +24,9 @@ internal static class ProblemWriter
     public static void Write(HttpContext context, Problem problem, string? leader)
     {
         HttpResponse response = context.Response;
-        if (
-            WriteGuardHeaders.IsIdempotent(context.Request)
-            && (problem.Type.Status is 429 or 503 || problem.IsOfThisNode)
-        )
+        bool isTemporary =
+            problem.Type.Status is StatusCodes.Status429TooManyRequests or StatusCodes.Status503ServiceUnavailable;
+        if (WriteGuardHeaders.IsIdempotent(context.Request) && (isTemporary || problem.IsOfThisNode))
         {
             // The outcome is unknown: this request wrote nothing, but it may be a retry of a request that was applied.
             problem = problem with { IsOutcomeUnknown = true };
@@ -45,7 +44,7 @@ internal static class ProblemWriter
             response.Headers.Allow = problem.Allow;
         }
 
-        if (problem.Type.Status is 429 or 503 || problem.Type == ProblemType.PrefixQuotaReached)
+        if (isTemporary || problem.Type == ProblemType.PrefixQuotaReached)
         {
             response.Headers.RetryAfter = problem.RetryAfterSeconds.ToString(CultureInfo.InvariantCulture);
         }
@@ -60,7 +59,7 @@ internal static class ProblemWriter
         if (problem.Type == ProblemType.Unauthenticated)
         {
             // The Basic challenge makes a browser show its own login dialog, even if the page's script has a login
-            // form.
+            // form. So a request from a script gets only the Bearer challenge.
             response.Headers.WWWAuthenticate =
                 context.Request.Headers.XRequestedWith.Count > 0 ? Challenges[0] : Challenges;
         }
@@ -84,7 +83,7 @@ internal static class ProblemWriter
     /// <param name="isWrite">True to include the outcome of the write.</param>
     public static byte[] Format(Problem problem, string? leader, bool isWrite)
     {
-        ArrayBufferWriter<byte> buffer = new(256);
+        ArrayBufferWriter<byte> buffer = new(initialCapacity: 256);
         using Utf8JsonWriter json = new(buffer, Options);
         string? outcome = null;
         if (isWrite)

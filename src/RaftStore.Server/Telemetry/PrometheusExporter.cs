@@ -153,11 +153,13 @@ internal sealed class PrometheusExporter : IDisposable
                 long count = 0;
                 for (int i = 0; i < buckets.Length; i++)
                 {
+                    // Prometheus expects cumulative buckets.
+                    count += buckets[i];
                     WriteSample(
                         text,
                         name + "_bucket",
                         [.. tags, new Tag("le", i == buckets.Length - 1 ? "+Inf" : _bounds[i])],
-                        count += buckets[i]
+                        count
                     );
                 }
 
@@ -184,7 +186,8 @@ internal sealed class PrometheusExporter : IDisposable
     }
 
     /// <summary>
-    /// Takes no lock, so a scrape may see a measurement in the sum and not yet in its bucket, or the other way round.
+    /// The sum and the histogram buckets of one set of tags. Takes no lock, so a scrape may see a measurement in the
+    /// sum and not yet in its bucket, or the other way round.
     /// </summary>
     private sealed class MetricSeries(int bucketCount)
     {

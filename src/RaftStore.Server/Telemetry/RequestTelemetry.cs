@@ -116,7 +116,12 @@ internal sealed class RequestTelemetry
         IHeaderDictionary headers = context.Request.Headers;
         ActivityContext parent =
             Activity.Current is null
-            && ActivityContext.TryParse(headers.TraceParent, headers.TraceState, true, out ActivityContext remote)
+            && ActivityContext.TryParse(
+                headers.TraceParent,
+                headers.TraceState,
+                isRemote: true,
+                out ActivityContext remote
+            )
                 ? remote
                 : default;
         if (request.Policy.IsGrpc)

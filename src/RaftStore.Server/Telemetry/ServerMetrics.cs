@@ -54,7 +54,7 @@ internal sealed class ServerMetrics(
 
     private void DeclareRaft()
     {
-        Member("raftstore_raft_role", "1 for the node's current `role`, 0 for the others.", "role", () =>
+        AddWhenStarted("raftstore_raft_role", "1 for the node's current `role`, 0 for the others.", "role", () =>
             Enum.GetValues<RaftRole>()
                 .Select(role =>
                     (
@@ -63,35 +63,47 @@ internal sealed class ServerMetrics(
                     )
                 )
         );
-        Member("raftstore_raft_term", "The node's term, which rises with every election.", () => node.Status.Term);
-        Member("raftstore_raft_has_leader", "1 while the node knows a leader.", () => Flag(!node.Status.Leader.IsNone));
-        Member("raftstore_raft_commit_index", "The last entry known to be committed.", () => node.Status.CommitIndex);
-        Member("raftstore_raft_applied_index", "The last entry applied on this node.", () => node.Status.AppliedIndex);
-        Member("raftstore_raft_durable_index", "The last entry synced to this node's disk.", () =>
+        AddWhenStarted("raftstore_raft_term", "The node's term, which rises with every election.", () =>
+            node.Status.Term
+        );
+        AddWhenStarted("raftstore_raft_has_leader", "1 while the node knows a leader.", () =>
+            Flag(!node.Status.Leader.IsNone)
+        );
+        AddWhenStarted("raftstore_raft_commit_index", "The last entry known to be committed.", () =>
+            node.Status.CommitIndex
+        );
+        AddWhenStarted("raftstore_raft_applied_index", "The last entry applied on this node.", () =>
+            node.Status.AppliedIndex
+        );
+        AddWhenStarted("raftstore_raft_durable_index", "The last entry synced to this node's disk.", () =>
             node.Status.DurableIndex
         );
-        Member(
+        AddWhenStarted(
             "raftstore_raft_unapplied_bytes",
             "Bytes of the log not applied yet. Above 64 MiB, new writes are rejected.",
             () => node.Status.UnappliedBytes
         );
-        Member("raftstore_raft_first_index", "The first log entry kept in memory for followers that are behind.", () =>
-            node.Status.FirstIndex
+        AddWhenStarted(
+            "raftstore_raft_first_index",
+            "The first log entry kept in memory for followers that are behind.",
+            () => node.Status.FirstIndex
         );
-        Member("raftstore_raft_snapshot_index", "The last entry in the latest durable snapshot.", () =>
+        AddWhenStarted("raftstore_raft_snapshot_index", "The last entry in the latest durable snapshot.", () =>
             node.Status.SnapshotIndex
         );
-        Member("raftstore_raft_members", "Voters in the current configuration.", () =>
+        AddWhenStarted("raftstore_raft_members", "Voters in the current configuration.", () =>
             node.Status.Configuration.Voters.Length
         );
-        Member("raftstore_raft_learners", "Learners in the current configuration, without the read replicas.", () =>
-            node.Status.Configuration.Learners.Count(learner => !learner.IsReadReplica)
+        AddWhenStarted(
+            "raftstore_raft_learners",
+            "Learners in the current configuration, without the read replicas.",
+            () => node.Status.Configuration.Learners.Count(learner => !learner.IsReadReplica)
         );
-        Member("raftstore_raft_read_replicas", "Read replicas in the current configuration.", () =>
+        AddWhenStarted("raftstore_raft_read_replicas", "Read replicas in the current configuration.", () =>
             node.Status.Configuration.Learners.Count(learner => learner.IsReadReplica)
         );
-        Member("raftstore_read_replica", "1 if this node is a read replica.", () => Flag(node.IsReadReplica));
-        Member(
+        AddWhenStarted("raftstore_read_replica", "1 if this node is a read replica.", () => Flag(node.IsReadReplica));
+        AddWhenStarted(
             "raftstore_zone_loss_survivable",
             "1 if the voters outside `lost_zone` are a quorum, whether or not they are up now.",
             "lost_zone",
@@ -101,18 +113,18 @@ internal sealed class ServerMetrics(
                 return zones.Zones.Select(zone => (zone, (double)Flag(zones.Survives(zone))));
             }
         );
-        Member(
+        AddWhenStarted(
             "raftstore_raft_staleness_seconds",
             "The maximum staleness of a read on this node. Missing until a leader has contacted the node.",
             () =>
                 node.Status.FreshAsOfMs is >= 0 and long freshMs ? Math.Max(0, node.Clock.NowMs - freshMs) / 1e3 : null
         );
-        Member(
+        AddWhenStarted(
             "raftstore_raft_quorum_round_trip_seconds",
             "A voter's shortest round trip to a quorum in the last 3 s, in steps of about 10 ms.",
             () => node.Status.QuorumRoundTripMs is >= 0 and long roundTripMs ? roundTripMs / 1e3 : null
         );
-        Member(
+        AddWhenStarted(
             "raftstore_raft_silence_timeout_seconds",
             "How long a leader may be silent before this node gives it up. Pauses and false alarms raise it.",
             () => node.Status.SilenceTimeoutMs / 1e3
@@ -121,19 +133,21 @@ internal sealed class ServerMetrics(
 
     private void DeclareWork()
     {
-        Member("raftstore_raft_campaigns_total", "Elections that this node started.", () => node.Counters.Campaigns);
-        Member("raftstore_raft_leader_changes_total", "How often the known leader changed, or was lost.", () =>
+        AddWhenStarted("raftstore_raft_campaigns_total", "Elections that this node started.", () =>
+            node.Counters.Campaigns
+        );
+        AddWhenStarted("raftstore_raft_leader_changes_total", "How often the known leader changed, or was lost.", () =>
             node.Counters.LeaderChanges
         );
-        Member(
+        AddWhenStarted(
             "raftstore_raft_leader_failures_total",
             "How often the node gave up its leader early, because it was down or silent.",
             () => node.Status.LeaderFailures
         );
-        Member("raftstore_raft_leaders_seen_total", "How often the node found a new leader.", () =>
+        AddWhenStarted("raftstore_raft_leaders_seen_total", "How often the node found a new leader.", () =>
             node.Counters.LeadersSeen
         );
-        Member(
+        AddWhenStarted(
             "raftstore_raft_transfers_total",
             "Leadership transfers that this node started, by `reason`: transfer, no-capacity, slow-links or priority.",
             "reason",
@@ -145,96 +159,102 @@ internal sealed class ServerMetrics(
                     )
                 )
         );
-        Member("raftstore_raft_proposals_total", "Commands that this node appended as leader.", () =>
+        AddWhenStarted("raftstore_raft_proposals_total", "Commands that this node appended as leader.", () =>
             node.Counters.Proposals
         );
-        Member(
+        AddWhenStarted(
             "raftstore_raft_applied_batches_total",
             "Batches applied. Entries per batch is the size of a group commit.",
             () => node.Counters.AppliedBatches
         );
-        Member("raftstore_raft_applied_entries_total", "Entries applied.", () => node.Counters.AppliedEntries);
-        Member(
+        AddWhenStarted("raftstore_raft_applied_entries_total", "Entries applied.", () => node.Counters.AppliedEntries);
+        AddWhenStarted(
             "raftstore_raft_appends_dropped_total",
             "AppendEntries dropped because the disk was full or too much was waiting to be applied.",
             () => node.Counters.AppendsDropped
         );
-        Member("raftstore_reads_confirmed_total", "Linearizable reads confirmed.", () => node.Counters.ConfirmedReads);
-        Member("raftstore_read_rounds_total", "ReadIndex rounds. One round serves every read that waits.", () =>
+        AddWhenStarted("raftstore_reads_confirmed_total", "Linearizable reads confirmed.", () =>
+            node.Counters.ConfirmedReads
+        );
+        AddWhenStarted("raftstore_read_rounds_total", "ReadIndex rounds. One round serves every read that waits.", () =>
             node.Counters.ReadRounds
         );
-        Member("raftstore_writes_forwarded_total", "Writes forwarded to the leader.", () =>
+        AddWhenStarted("raftstore_writes_forwarded_total", "Writes forwarded to the leader.", () =>
             node.Counters.ForwardedWrites
         );
-        Member(
+        AddWhenStarted(
             "raftstore_writes_retried_total",
             "Forwarded writes retried because the log showed that their leader never committed them.",
             () => node.Counters.ForwardedWritesRetried
         );
-        Member("raftstore_writes_served_for_peers_total", "Writes proposed for other members.", () =>
+        AddWhenStarted("raftstore_writes_served_for_peers_total", "Writes proposed for other members.", () =>
             node.Counters.ForwardedWritesServed
         );
-        Member(
+        AddWhenStarted(
             "raftstore_writes_refused_total",
             "Writes rejected because a queue, a table, memory or the disk was full.",
             () => node.Counters.RefusedWrites
         );
-        Member("raftstore_writes_timed_out_total", "Writes that timed out.", () => node.Counters.TimedOutWrites);
-        Member(
+        AddWhenStarted("raftstore_writes_timed_out_total", "Writes that timed out.", () =>
+            node.Counters.TimedOutWrites
+        );
+        AddWhenStarted(
             "raftstore_writes_failed_total",
             "Writes from this node's clients that failed in Raft, for any reason.",
             () => node.Counters.FailedWrites
         );
-        Member("raftstore_waiters", "Requests that are waiting for the cluster.", () => node.Waiters);
-        Member("raftstore_snapshots_taken_total", "Snapshots written.", () => node.Counters.SnapshotsTaken);
-        Member("raftstore_snapshots_failed_total", "Snapshots abandoned because the disk was full.", () =>
+        AddWhenStarted("raftstore_waiters", "Requests that are waiting for the cluster.", () => node.Waiters);
+        AddWhenStarted("raftstore_snapshots_taken_total", "Snapshots written.", () => node.Counters.SnapshotsTaken);
+        AddWhenStarted("raftstore_snapshots_failed_total", "Snapshots abandoned because the disk was full.", () =>
             node.Counters.SnapshotsFailed
         );
-        Member("raftstore_snapshots_sent_total", "Snapshots sent to a follower and installed there.", () =>
+        AddWhenStarted("raftstore_snapshots_sent_total", "Snapshots sent to a follower and installed there.", () =>
             node.Counters.SnapshotsSent
         );
-        Member("raftstore_snapshots_installed_total", "Snapshots received and installed.", () =>
+        AddWhenStarted("raftstore_snapshots_installed_total", "Snapshots received and installed.", () =>
             node.Counters.SnapshotsInstalled
         );
-        Member("raftstore_snapshots_refused_total", "Snapshots received damaged and dropped.", () =>
+        AddWhenStarted("raftstore_snapshots_refused_total", "Snapshots received damaged and dropped.", () =>
             node.Counters.SnapshotsRefused
         );
-        Member("raftstore_node_frames_sent_total", "Frames passed to the peer connections.", () =>
+        AddWhenStarted("raftstore_node_frames_sent_total", "Frames passed to the peer connections.", () =>
             node.Counters.FramesSent
         );
-        Member(
+        AddWhenStarted(
             "raftstore_node_frames_dropped_total",
             "Frames dropped because a connection or the input queue was full.",
             () => node.Counters.FramesDropped
         );
-        Member("raftstore_node_frames_refused_total", "Frames that were malformed or not from a member.", () =>
+        AddWhenStarted("raftstore_node_frames_refused_total", "Frames that were malformed or not from a member.", () =>
             node.Counters.FramesRefused
         );
     }
 
     private void DeclareStore()
     {
-        Member("raftstore_store_revision", "The store's revision.", () => node.View?.Revision);
-        Member("raftstore_store_compacted_revision", "The oldest revision that can be read.", () =>
+        AddWhenStarted("raftstore_store_revision", "The store's revision.", () => node.View?.Revision);
+        AddWhenStarted("raftstore_store_compacted_revision", "The oldest revision that can be read.", () =>
             node.View?.CompactedRevision
         );
-        Member("raftstore_store_keys", "Live keys.", () => node.View?.KeyCount);
-        Member("raftstore_store_bytes", "Bytes of keys and values, old versions included.", () =>
+        AddWhenStarted("raftstore_store_keys", "Live keys.", () => node.View?.KeyCount);
+        AddWhenStarted("raftstore_store_bytes", "Bytes of keys and values, old versions included.", () =>
             node.View?.StoredBytes
         );
-        Member("raftstore_store_cluster_time_seconds", "Cluster time of the last applied entry.", () =>
+        AddWhenStarted("raftstore_store_cluster_time_seconds", "Cluster time of the last applied entry.", () =>
             node.View?.ClusterTimeMs / 1e3
         );
-        Member("raftstore_quota_used_bytes", "Bytes that count towards the quota.", () => node.View?.UsedBytes);
-        Member(
+        AddWhenStarted("raftstore_quota_used_bytes", "Bytes that count towards the quota.", () => node.View?.UsedBytes);
+        AddWhenStarted(
             "raftstore_quota_live_bytes",
             "The bytes that must stay below the limit. History counts only towards a node's own --quota.",
             () => Quota()?.UsedBytes
         );
-        Member("raftstore_quota_history_bytes", "The part of the used quota that is history. Puts displace it.", () =>
-            node.View?.HistoryBytes
+        AddWhenStarted(
+            "raftstore_quota_history_bytes",
+            "The part of the used quota that is history. Puts displace it.",
+            () => node.View?.HistoryBytes
         );
-        Member("raftstore_quota_limit_bytes", "The quota. When it is reached, puts are rejected.", () =>
+        AddWhenStarted("raftstore_quota_limit_bytes", "The quota. When it is reached, puts are rejected.", () =>
             Quota()?.LimitBytes
         );
     }
@@ -260,7 +280,7 @@ internal sealed class ServerMetrics(
         );
 
         void Declare(string name, string help, Func<PrefixQuota, long> read) =>
-            Member(name, help, "prefix", () =>
+            AddWhenStarted(name, help, "prefix", () =>
                 node.View?.Table<QuotasView>()
                     .All.Where(quota => read(quota) != KvLimits.None)
                     .Select(quota => (quota.Name, (double)read(quota)))
@@ -424,15 +444,26 @@ internal sealed class ServerMetrics(
         );
 
     /// <summary>Declares a metric that is omitted until the node has started as a member of a cluster.</summary>
-    private void Member(string name, string help, Func<double?> read) =>
+    private void AddWhenStarted(string name, string help, Func<double?> read) =>
         Add(name, help, () => node.IsStarted ? read() : null);
 
-    private void Member(string name, string help, string label, Func<IEnumerable<(string Label, double Value)>> read) =>
-        Add(name, help, label, () => node.IsStarted ? read() : []);
+    private void AddWhenStarted(
+        string name,
+        string help,
+        string label,
+        Func<IEnumerable<(string Label, double Value)>> read
+    ) => Add(name, help, label, () => node.IsStarted ? read() : []);
 
     /// <summary>As usual in Prometheus, a name that ends in <c>_total</c> is a counter.</summary>
-    private void Observe(string name, string help, Func<IEnumerable<Measurement<double>>> read) =>
-        _ = name.EndsWith("_total", StringComparison.Ordinal)
-            ? meter.CreateObservableCounter(name, read, description: help)
-            : (Instrument)meter.CreateObservableGauge(name, read, description: help);
+    private void Observe(string name, string help, Func<IEnumerable<Measurement<double>>> read)
+    {
+        if (name.EndsWith("_total", StringComparison.Ordinal))
+        {
+            meter.CreateObservableCounter(name, read, description: help);
+        }
+        else
+        {
+            meter.CreateObservableGauge(name, read, description: help);
+        }
+    }
 }

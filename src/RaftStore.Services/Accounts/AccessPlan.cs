@@ -62,6 +62,9 @@ internal static class AccessPlan
             null
         );
 
+    /// <summary>
+    /// The wanted issuer, with the old one's fetched keys and endpoints if they still come from the same place.
+    /// </summary>
     private static AuthIssuer KeepFetched(AuthIssuer? old, AuthIssuer wanted)
     {
         if (
@@ -118,8 +121,8 @@ internal static class AccessPlan
     }
 
     /// <summary>
-    /// The people who may have lost a role. The cluster does not keep their claims, so their accounts go, and they sign
-    /// on again.
+    /// The single sign-on accounts that may have lost a role. The cluster does not keep their claims, so the accounts
+    /// are deleted, and their owners sign on again.
     /// </summary>
     private static IEnumerable<AuthAccount> FindSignedOff(AuthView rules, AuthView after)
     {
@@ -153,15 +156,12 @@ internal static class AccessPlan
 
     private static Problem? FindInconsistency(AuthView rules, AuthView after, WantedAccess wanted)
     {
-        if (
-            wanted
-                .Users.Select(user => AuthService.FindMissingRole(after, user.Roles))
-                .OfType<Problem>()
-                .FirstOrDefault() is
-            { } missing
-        )
+        foreach (UserInfo user in wanted.Users)
         {
-            return missing;
+            if (AuthService.FindMissingRole(after, user.Roles) is { } missing)
+            {
+                return missing;
+            }
         }
 
         if (wanted.Users.FirstOrDefault(user => rules.FindPerson(user.Name) is not null) is { } taken)

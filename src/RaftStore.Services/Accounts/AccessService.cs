@@ -6,7 +6,7 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Services.Accounts;
 
-/// <summary>Applies an access file, in one change.</summary>
+/// <summary>Applies an access file, which declares the wanted roles, users and issuers, in one atomic change.</summary>
 internal sealed class AccessService(ReplicaHost host, AuthService auth, IssuerKeys keys, ServerSettings settings)
 {
     /// <summary>
@@ -58,7 +58,10 @@ internal sealed class AccessService(ReplicaHost host, AuthService auth, IssuerKe
         return (new ApplyAccessResponse(changes, [.. warnings, .. await RefreshAsync(wanted.Issuers)]), null);
     }
 
-    /// <summary>The change is already made, so an issuer that hangs must not make the request time out.</summary>
+    /// <summary>
+    /// Fetches the issuers' keys, but waits for only a third of the request timeout. The change is already made, so an
+    /// issuer that hangs must not make the request time out.
+    /// </summary>
     /// <returns>The warnings.</returns>
     private async Task<List<string>> RefreshAsync(IReadOnlyList<AuthIssuer> issuers)
     {
@@ -93,7 +96,8 @@ internal sealed class AccessService(ReplicaHost host, AuthService auth, IssuerKe
         ];
 
     /// <summary>
-    /// The first matching rule names a token's user, so a rule is useless if an earlier one matches whatever it does.
+    /// Warns of rules that never apply. The first matching rule names a token's user, so a rule is useless if an
+    /// earlier one matches whatever it does.
     /// </summary>
     private static IEnumerable<string> DescribeHidden(AuthIssuer issuer)
     {

@@ -29,7 +29,7 @@ internal readonly record struct AuthChangeResult(AuthChange? Change, Problem? Pr
 /// <param name="ExpiresMs">When the token expires, in milliseconds since 1970; 0 for never.</param>
 internal sealed record NewToken(string Token, long ExpiresMs);
 
-/// <summary>Shows and changes users, roles and tokens, for every API.</summary>
+/// <summary>Shows and changes users, roles and tokens, for every API. Together, they are called the rules.</summary>
 internal sealed class AuthService(
     ReplicaHost host,
     KvService store,
@@ -141,27 +141,32 @@ internal sealed class AuthService(
         // but keeps the caller's expiry. It is applied only if the rules are still those by which AuthorizeUserChange
         // has checked the real caller.
         Caller elevated = call.Caller with { Account = AuthAccount.ClusterNumber };
-        return unusable
-            ?? await ChangeAsync(call with { Caller = elevated }, rules => (condition, rules.FindUser(name)) switch
-                {
-                    _ when AuthorizeUserChange(call, rules, name, roles) is { } denied => new AuthChangeResult(
-                        null,
-                        denied
-                    ),
-                    (KvConditionKind.NotExists, not null) => AuthChangeResult.Refuse(
-                        ProblemType.ConditionFailed,
-                        $"There is a user '{name}' already."
-                    ),
-                    (KvConditionKind.Exists, null) => AuthChangeResult.Refuse(
-                        ProblemType.UserNotFound,
-                        $"There is no user '{name}'."
-                    ),
-                    (KvConditionKind.ModRevisionIs, _) => AuthChangeResult.Refuse(
-                        ProblemType.InvalidCondition,
-                        "Users have no revisions: use '*'."
-                    ),
-                    _ => ChangeUser(rules, name, hash, roles),
-                });
+        return unusable ?? await ChangeAsync(call with { Caller = elevated }, Decide);
+
+        AuthChangeResult Decide(AuthView rules)
+        {
+            if (AuthorizeUserChange(call, rules, name, roles) is { } denied)
+            {
+                return new AuthChangeResult(null, denied);
+            }
+
+            return (condition, rules.FindUser(name)) switch
+            {
+                (KvConditionKind.NotExists, not null) => AuthChangeResult.Refuse(
+                    ProblemType.ConditionFailed,
+                    $"There is a user '{name}' already."
+                ),
+                (KvConditionKind.Exists, null) => AuthChangeResult.Refuse(
+                    ProblemType.UserNotFound,
+                    $"There is no user '{name}'."
+                ),
+                (KvConditionKind.ModRevisionIs, _) => AuthChangeResult.Refuse(
+                    ProblemType.InvalidCondition,
+                    "Users have no revisions: use '*'."
+                ),
+                _ => ChangeUser(rules, name, hash, roles),
+            };
+        }
     }
 
     /// <summary>Builds the change that creates or updates a user, or returns an error.</summary>
@@ -289,7 +294,7 @@ internal sealed class AuthService(
         (Caller caller, Problem? wrong) = await authenticator.LogInAsync(
             user,
             password,
-            new Caller(0, null, asked.Caller.From),
+            new Caller(Account: 0, Name: null, asked.Caller.From),
             cancellationToken
         );
         if (wrong is not null || !permissions.PermissionsOf(caller).IsAuthenticated)
@@ -303,7 +308,7 @@ internal sealed class AuthService(
         return await IssueLoginAsync(call, caller.Account, caller.SecretRevision);
     }
 
-    /// <summary>Issues a login token for an account whose owner has proved to be that.</summary>
+    /// <summary>Issues a login token for an account whose owner has already been authenticated.</summary>
     /// <param name="call">A call of the cluster itself.</param>
     public async ValueTask<(NewToken? Made, Problem? Problem)> IssueLoginAsync(
         ServiceCallContext call,
@@ -345,7 +350,7 @@ internal sealed class AuthService(
             rules.FindUser(name) is { Secret.Length: > 0 } user
             && user.Number == call.Caller.Account
             && call.Caller.Jwt is null
-            && roles?.SequenceEqual(user.Roles) != false
+            && (roles is null || roles.SequenceEqual(user.Roles))
         )
         {
             return permissions.Check(call with { Permission = RequiredPermission.Authenticated }, rules);
@@ -424,8 +429,9 @@ internal sealed class AuthService(
     }
 
     /// <summary>
-    /// The cluster cannot know which tokens exist. So a rule counts only if no other user's rule comes before it, and
-    /// if this change leaves its claims and an audience as they were.
+    /// True if an issuer still lets somebody log in as root after a change. The cluster cannot know which tokens exist.
+    /// So a rule counts only if no other user's rule comes before it, and if this change leaves its claims and an
+    /// audience as they were.
     /// </summary>
     private static bool AdmitsRoot(AuthView before, AuthView after, AuthIssuer issuer)
     {

@@ -22,7 +22,10 @@ internal sealed class SignOnService(
     IIssuerTransport transport
 )
 {
-    /// <summary>Anybody may try to finish a sign-on, and each attempt is a request to the issuer.</summary>
+    /// <summary>
+    /// How many sign-ons may be finishing at once. Anybody may try to finish one, and each attempt is a request to the
+    /// issuer.
+    /// </summary>
     private const int MaxExchanges = 8;
 
     private const int MaxNameLength = 100;
@@ -109,7 +112,8 @@ internal sealed class SignOnService(
     }
 
     /// <summary>
-    /// People can often choose their own names. So a name always shows its issuer, and never belongs to two accounts.
+    /// Chooses the name of a new person's account. People can often choose their own names. So a name always shows its
+    /// issuer, and never belongs to two accounts.
     /// </summary>
     private static string NameFor(AuthView rules, AuthIssuer issuer, JsonElement[] claims)
     {
@@ -232,6 +236,7 @@ internal sealed class SignOnService(
         JsonElement[] claims
     )
     {
+        // The first set of claims is the ID token's.
         string subject = claims[0].Text("sub")!;
         string secret = AuthAccount.SecretOf(issuer, subject);
         asked.Audit?.Jwt = (issuer.Url, subject);

@@ -258,11 +258,10 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
             Since = Since,
             Lease = Lease,
         };
-        foreach (
-            AuditLine one in Grants
-                .Select(record => line with { About = Cut(record.Name), Grants = record })
-                .DefaultIfEmpty(line)
-        )
+        IEnumerable<AuditLine> lines = Grants
+            .Select(record => line with { About = Cut(record.Name), Grants = record })
+            .DefaultIfEmpty(line);
+        foreach (AuditLine one in lines)
         {
             log.Write(one, mayBeFlood);
         }
@@ -292,6 +291,9 @@ internal sealed record AuditLine(
     long Skipped = 0
 )
 {
+    private const int LineOverheadBytes = 1024;
+    private const long KeyOverheadBytes = 64;
+
     /// <inheritdoc cref="AuditEntry.Jwt"/>
     public (string Issuer, string Subject)? Jwt { get; init; }
 
@@ -306,5 +308,7 @@ internal sealed record AuditLine(
 
     /// <summary>The approximate memory size of the line, in bytes.</summary>
     public long Bytes =>
-        1024 + (Grants?.Bytes ?? 0) + Keys.Sum(one => 64L + one.Keys.Start.Length + (one.Keys.End?.Length ?? 0));
+        LineOverheadBytes
+        + (Grants?.Bytes ?? 0)
+        + Keys.Sum(one => KeyOverheadBytes + one.Keys.Start.Length + (one.Keys.End?.Length ?? 0));
 }

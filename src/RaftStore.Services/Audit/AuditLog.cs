@@ -59,10 +59,13 @@ internal sealed class AuditLog : IAsyncDisposable
     /// </summary>
     private readonly PartitionedRateLimiter<AuditLine> _floodLines = PartitionedRateLimiter.Create<
         AuditLine,
-        (bool, bool)
+        (bool IsFailedLogin, bool HasLease)
     >(line =>
         RateLimitPartition.GetTokenBucketLimiter(
-            (line.About is not null && line.Outcome == ProblemType.Unauthenticated.Name, line.Lease != 0),
+            (
+                IsFailedLogin: line.About is not null && line.Outcome == ProblemType.Unauthenticated.Name,
+                HasLease: line.Lease != 0
+            ),
             _ =>
                 new()
                 {
@@ -81,6 +84,8 @@ internal sealed class AuditLog : IAsyncDisposable
     private IAppendFile? _file;
     private long _waitingBytes;
     private long _dropped;
+
+    /// <summary>The lines that were throttled since the last queued line. The next line reports this number.</summary>
     private long _skipped;
     private volatile bool _isStopping;
     private volatile string? _error;
@@ -140,8 +145,14 @@ internal sealed class AuditLog : IAsyncDisposable
 
     private string Destination => _settings.Path == StandardStreams.Dash ? "standard output" : _settings.Path;
 
-    private bool IsStalled =>
-        Interlocked.Read(ref _writingSince) is not 0 and long since && _time.GetElapsedTime(since) >= StallTimeout;
+    private bool IsStalled
+    {
+        get
+        {
+            long since = Interlocked.Read(ref _writingSince);
+            return since != 0 && _time.GetElapsedTime(since) >= StallTimeout;
+        }
+    }
 
     /// <summary>Queues a line. The line is discarded if the queue is full.</summary>
     /// <param name="mayBeFlood">

@@ -12,6 +12,8 @@ namespace RaftStore.Services.Audit;
 /// </summary>
 internal sealed class AuditedGrants
 {
+    private const long GrantOverheadBytes = 64;
+
     private readonly SortedSet<string> _granted;
     private readonly SortedSet<string> _revoked;
     private readonly bool _changesPassword;
@@ -40,7 +42,7 @@ internal sealed class AuditedGrants
         ];
 
     /// <summary>The approximate memory size, in bytes.</summary>
-    public long Bytes => _granted.Concat(_revoked).Sum(grant => 64L + (sizeof(char) * grant.Length));
+    public long Bytes => _granted.Concat(_revoked).Sum(grant => GrantOverheadBytes + (sizeof(char) * grant.Length));
 
     /// <summary>
     /// Writes the fields <c>kind</c>, <c>deleted</c>, <c>granted</c>, <c>revoked</c> and <c>newPassword</c>, unless
@@ -90,6 +92,7 @@ internal sealed class AuditedGrants
             AuthIssuer issuer =>
             [
                 .. SettingsOf(issuer),
+                // The order of rules matters, so each gets its number as the first field, after the opening brace.
                 .. issuer.Rules.Select((rule, index) => ToJson(rule).Insert(1, $"\"rule\":{index + 1},")),
             ],
             _ => [],
@@ -128,6 +131,7 @@ internal sealed class AuditedGrants
         return $"{{\"claims\":{{{claims}}},{effect}}}";
     }
 
+    /// <summary>One object for each single permission. Combinations such as <c>All</c> are skipped.</summary>
     private static IEnumerable<string> ToJson(AdminPermissions admin) =>
         Enum.GetValues<AdminPermissions>()
             .Where(one => byte.IsPow2((byte)one) && admin.HasFlag(one))

@@ -25,7 +25,7 @@ internal sealed class Authenticator(
     private const string Bearer = "Bearer ";
 
     /// <summary>The memory of a cached token, without its text.</summary>
-    private const int KnownBytes = 300;
+    private const int CacheEntryBytes = 300;
 
     /// <summary>
     /// The cache holds at least 10,000 of the cluster's own tokens. A JWT takes twelve times as much, so a large node
@@ -44,7 +44,7 @@ internal sealed class Authenticator(
     private long _knownBytes;
 
     /// <summary>
-    /// True if a password is a platform's token. etcd's clients have no other place for one. A user's real password may
+    /// True if a password is really a JWT. etcd's clients have no other place for one. A user's real password may
     /// look like a JWT too, but not like one of a known issuer.
     /// </summary>
     public bool IsJwt(string user, string password) =>
@@ -183,7 +183,12 @@ internal sealed class Authenticator(
     {
         if (IsValid(Find(TokenHash.Of(TokenIn(presented).ToString())), permissions.Rules))
         {
-            await IdentifyAsync(new Caller(0, null, null), permissions.Rules, presented, extendsLogin: true);
+            await IdentifyAsync(
+                new Caller(Account: 0, Name: null, From: null),
+                permissions.Rules,
+                presented,
+                extendsLogin: true
+            );
         }
     }
 
@@ -216,17 +221,21 @@ internal sealed class Authenticator(
             LoginCommand command = LoginCommand.Extend(
                 new LoginSession(known.Caller.Login, known.Caller.Account, known.Caller.SecretRevision, expiresMs)
             );
-            ReadOnlyMemory<byte> acting = GuardedCommand.Encode(Credential.Cluster, command.Encode());
-            if (
-                (await host.StartedReplica.WriteAsync(acting, host.Clock.NowMs + settings.RequestTimeoutMs)).Certainty
-                != WriteCertainty.Applied
-            )
+            ReadOnlyMemory<byte> guarded = GuardedCommand.Encode(Credential.Cluster, command.Encode());
+            ProposalOutcome outcome = await host.StartedReplica.WriteAsync(
+                guarded,
+                host.Clock.NowMs + settings.RequestTimeoutMs
+            );
+            if (outcome.Certainty != WriteCertainty.Applied)
             {
                 Volatile.Write(ref known.ExtendedMs, extendedMs);
             }
         }
     }
 
+    /// <summary>
+    /// Checks a token that is not in the cache or no longer valid there, and caches it if it is valid.
+    /// </summary>
     private async ValueTask<(Caller Caller, Problem? Problem)> FindAsync(
         Caller anonymous,
         string token,
@@ -256,7 +265,8 @@ internal sealed class Authenticator(
             return (anonymous, isUnsure ? permissions.CheckCaughtUp() : null);
         }
 
-        // Only the issuer can say that a person may go on.
+        // A person's login comes from single sign-on, and only the issuer may extend it. long.MaxValue prevents that
+        // here.
         bool mayExtend = caller.Login != UInt128.Zero && rules!.Find(caller.Account) is { IsPerson: false };
         ValidatedToken known = new(caller) { ExtendedMs = mayExtend ? caller.ExpiresMs : long.MaxValue };
         Remember(token, known);
@@ -301,7 +311,7 @@ internal sealed class Authenticator(
     {
         // The parsed claims of a JWT take about as much as its text.
         int copies = known.Caller.Jwt is null ? 1 : 2;
-        if (Interlocked.Add(ref _knownBytes, KnownBytes + (copies * sizeof(char) * token.Length)) > _maxKnownBytes)
+        if (Interlocked.Add(ref _knownBytes, CacheEntryBytes + (copies * sizeof(char) * token.Length)) > _maxKnownBytes)
         {
             _known.Clear();
             Volatile.Write(ref _knownBytes, 0);

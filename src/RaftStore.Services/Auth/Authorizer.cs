@@ -136,8 +136,9 @@ internal sealed class Authorizer(ReplicaHost host)
             return call.Caller.IsAuthenticated ? LoginEnded() : Refuse(isAuthenticated: false);
         }
 
-        AdminPermissions missing =
-            (AdminPermissions)(call.Permission & (RequiredPermission)AdminPermissions.All) & ~granted.Admin;
+        // The two enums use the same bits for the admin permissions.
+        AdminPermissions required = (AdminPermissions)(call.Permission & (RequiredPermission)AdminPermissions.All);
+        AdminPermissions missing = required & ~granted.Admin;
         return missing == AdminPermissions.None || call.Permission.HasFlag(RequiredPermission.OrSelf)
             ? null
             : new Problem(

@@ -34,7 +34,7 @@ internal readonly record struct Caller(long Account, string? Name, IPAddress? Fr
     /// <summary>The hash of the caller's login token; 0 if the caller has no login.</summary>
     public UInt128 Login { get; init; }
 
-    /// <summary>Null unless the caller has presented a platform's token.</summary>
+    /// <summary>Null unless the caller has presented a JWT from an issuer.</summary>
     public JwtIdentity? Jwt { get; init; }
 
     /// <summary>The user name from a failed login; otherwise null.</summary>

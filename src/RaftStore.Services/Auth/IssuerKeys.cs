@@ -9,8 +9,8 @@ namespace RaftStore.Services.Auth;
 
 /// <summary>
 /// Keeps the replicated copy of each issuer's keys up to date (ADR 56). The leader asks regularly, so that a withdrawn
-/// key stops. Any node asks when it sees a signature that it cannot verify, so that a new key works with its first
-/// token. Only a change is written to the log. Thread-safe.
+/// key stops working. Any node asks when it sees a signature that it cannot verify, so that a new key works with its
+/// first token. Only a change is written to the log. Thread-safe.
 /// </summary>
 internal sealed partial class IssuerKeys(
     ReplicaHost host,
@@ -26,8 +26,8 @@ internal sealed partial class IssuerKeys(
     public const int RefreshMs = 60_000;
 
     /// <summary>
-    /// The least time between two fetches for tokens, in milliseconds. So forged tokens cannot flood an issuer, nor
-    /// keep its next key out.
+    /// The least time between two fetches for tokens, in milliseconds. So forged tokens cannot flood an issuer, and a
+    /// new key is still found soon.
     /// </summary>
     public const int SearchMs = 1000;
 
@@ -67,7 +67,9 @@ internal sealed partial class IssuerKeys(
     /// <summary>Fetches an issuer's keys now. <see cref="FailureOf"/> then tells whether that has failed.</summary>
     public Task RefreshAsync(string issuer) => JoinFetchAsync(issuer, pauseMs: 0);
 
-    /// <summary>Fetches an issuer's keys because a stranger's request may need something new.</summary>
+    /// <summary>
+    /// Fetches an issuer's keys for an unauthenticated request, at most once every <see cref="SearchMs"/>.
+    /// </summary>
     /// <returns>An error if the cluster could not store what was fetched; otherwise null.</returns>
     public Task<Problem?> SearchAsync(string issuer) => JoinFetchAsync(issuer, SearchMs);
 
@@ -110,6 +112,9 @@ internal sealed partial class IssuerKeys(
         }
     }
 
+    /// <summary>
+    /// Fetches an issuer's keys and proposes them if they have changed. Repeats after a concurrent change.
+    /// </summary>
     private async Task<Problem?> FetchAndStoreAsync(string name, FetchState state)
     {
         AuthIssuer? asked = null;

@@ -29,7 +29,7 @@ internal sealed partial class JwtVerifier(
     private const int MaxSkewMs = 60_000;
 
     /// <summary>
-    /// A signature takes up to a millisecond, and anybody can send one. So they may keep only one processor busy.
+    /// Lets only one signature be verified at a time. Each takes up to a millisecond, and anybody can send one.
     /// </summary>
     private readonly AsyncExclusiveLock _signatures = new();
 
@@ -81,12 +81,8 @@ internal sealed partial class JwtVerifier(
         Verdict verdict = await JudgeAsync(token, isIdToken);
         if (MayBeOutOfDate(verdict))
         {
-            if (
-                OutcomeMapper.BeforeWrite(
-                    await host.StartedReplica.ConfirmReadAsync(host.Clock.NowMs + settings.RequestTimeoutMs)
-                ) is
-                { } unsure
-            )
+            long deadlineMs = host.Clock.NowMs + settings.RequestTimeoutMs;
+            if (OutcomeMapper.BeforeWrite(await host.StartedReplica.ConfirmReadAsync(deadlineMs)) is { } unsure)
             {
                 return (null, unsure);
             }
@@ -160,7 +156,8 @@ internal sealed partial class JwtVerifier(
     private static partial void LogRefused(ILogger logger, IPAddress address, string check, string reason, int held);
 
     /// <summary>
-    /// A node may lack a new issuer, rule or user. One that has just started may even lack the leader's time.
+    /// True if catching up could change a verdict. A node may lack a new issuer, rule or user. One that has just
+    /// started may even lack the leader's time.
     /// </summary>
     private bool MayBeOutOfDate(Verdict verdict) =>
         verdict.Failed switch
@@ -170,6 +167,7 @@ internal sealed partial class JwtVerifier(
             _ => true,
         };
 
+    /// <summary>Checks a token again, unless its signature has failed and the issuer's keys are unchanged.</summary>
     private ValueTask<Verdict> JudgeAgainAsync(Verdict verdict, Jwt token, bool isIdToken)
     {
         bool hasSameKeys =
@@ -274,7 +272,7 @@ internal sealed partial class JwtVerifier(
 
     private Problem Refuse(Verdict verdict, IPAddress? from)
     {
-        // Without authentication, the request goes on all the same.
+        // Log only if authentication is on. Otherwise the request is served anyway.
         Check failed = verdict.Failed!.Value;
         LogThrottle warnings = _warnings.GetOrAdd(failed, _ => new LogThrottle(intervalMs: 1000));
         if (permissions.Rules is { IsEnabled: true } && warnings.TryPass(host.Clock.NowMs, out int held))

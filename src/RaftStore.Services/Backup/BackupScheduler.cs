@@ -19,7 +19,10 @@ namespace RaftStore.Services.Backup;
 internal sealed class BackupScheduler
 #pragma warning restore CA1001
 {
+    /// <summary>The longest sleep between two checks for due jobs. It is also the first backoff.</summary>
     private const int MaxTickMs = 1000;
+
+    private const int LongestBackoffMs = 300_000;
 
     /// <summary>
     /// How much the audit reads per listing, on average. By default, this is at most 6 GB and 185,000 files a day.
@@ -30,7 +33,7 @@ internal sealed class BackupScheduler
     /// Before a follower takes over an overdue full backup, it waits for the expected upload time multiplied by this
     /// factor.
     /// </summary>
-    private const int SlowestUpload = 10;
+    private const int UploadTimeFactor = 10;
 
     /// <summary>
     /// The time without a response after which the target is considered unresponsive. Requests to S3 time out earlier,
@@ -62,6 +65,8 @@ internal sealed class BackupScheduler
     private readonly TaskCompletionSource _stopping = NewSignal();
     private TaskCompletionSource _wake = NewSignal();
     private volatile TaskCompletionSource? _stopped;
+
+    // Set by DescribeAsync to ask for a listing, and completed after it.
     private TaskCompletionSource? _wantedList;
     private volatile bool _isLeader;
     private volatile bool _isWorking;
@@ -71,6 +76,8 @@ internal sealed class BackupScheduler
 
     // The earliest time for a backup that is not scheduled, and the pause that led to it.
     private (long AtMs, long PauseMs) _nextUnscheduled;
+
+    // The backup after which pruning is due; null if it is not due.
     private ArchiveFile? _justVerified;
     private string? _loggedError;
 
@@ -116,9 +123,19 @@ internal sealed class BackupScheduler
         _writer = new BackupWriter(host, settings, _archive, _log, _thread, _stopping.Task);
         _list = new BackupJob("list", PollMs, () => NowMs >= _listedMs + PollMs, Refresh);
         _changes = new BackupJob("archive changes to", PollMs, AreChangesDue, WriteChanges);
-        _backup = new BackupJob("back up to", Math.Min(settings.BackupIntervalMs, 300_000), IsBackupDue, WriteBackup);
-        _prune = new BackupJob("delete old backups in", 300_000, () => _justVerified is not null, Prune);
-        _audit = new BackupJob("check the files in", 300_000, () => IsResponsible && NowMs >= _nextAuditMs, Audit);
+        _backup = new BackupJob(
+            "back up to",
+            Math.Min(settings.BackupIntervalMs, LongestBackoffMs),
+            IsBackupDue,
+            WriteBackup
+        );
+        _prune = new BackupJob("delete old backups in", LongestBackoffMs, () => _justVerified is not null, Prune);
+        _audit = new BackupJob(
+            "check the files in",
+            LongestBackoffMs,
+            () => IsResponsible && NowMs >= _nextAuditMs,
+            Audit
+        );
     }
 
     /// <inheritdoc cref="BackupWriter.ArchivedRevision"/>
@@ -157,6 +174,9 @@ internal sealed class BackupScheduler
     /// </summary>
     private bool IsResponsible => _isLeader || _writer.WroteLast;
 
+    /// <summary>True if there is a backup, and it is younger than the backup interval.</summary>
+    private bool HasRecentBackup => Now < LastSuccess?.AddMilliseconds(_settings.BackupIntervalMs);
+
     private bool IsRepairDue => IsResponsible || NowMs >= _damagedSinceMs + GraceMs;
 
     /// <summary>The backup status as of the last time the target was listed.</summary>
@@ -177,23 +197,25 @@ internal sealed class BackupScheduler
             ],
         };
 
-    /// <summary>How often the scheduler lists the files in the backup target.</summary>
+    /// <summary>How often the scheduler lists the target: every six archive intervals, but within 3 to 60 s.</summary>
     public int PollMs => Math.Clamp(6 * _settings.BackupArchiveIntervalMs, 3000, 60_000);
 
     /// <summary>
     /// How long a follower waits for the leader to do overdue backup work before doing the work itself. Each member
-    /// waits for a different time, so that only one follower takes over the backups. Read replicas come last.
+    /// waits for a different time, so that only one follower takes over the backups. The order is by id, and read
+    /// replicas come last.
     /// </summary>
-    private long GraceMs =>
-        _settings.BackupArchiveIntervalMs
-        + PollMs
-        + (
-            PollMs
-            / 3
-            * _host.StartedReplica.Status.Configuration.Members.Count(member =>
+    private long GraceMs
+    {
+        get
+        {
+            int staggerMs = PollMs / 3;
+            int earlierMembers = _host.StartedReplica.Status.Configuration.Members.Count(member =>
                 (member.IsReadReplica, member.Id.Value).CompareTo((_host.IsReadReplica, _host.Id.Value)) < 0
-            )
-        );
+            );
+            return _settings.BackupArchiveIntervalMs + PollMs + (staggerMs * earlierMembers);
+        }
+    }
 
     /// <summary>
     /// Returns the backup status. A follower first lists the files in the backup target, unless it has just done so.
@@ -250,19 +272,18 @@ internal sealed class BackupScheduler
 
     private void Abort() => _aborted.Cancel();
 
+    private void MakeListingDue() => _listedMs = NowMs - PollMs;
+
     private void Run()
     {
-        _listedMs = NowMs - PollMs;
+        MakeListingDue();
         _nextAuditMs = NowMs + PollMs;
         while (!IsStopping)
         {
             Step();
-            if (
-                _thread.Wait(
-                    _wake.Task,
-                    TimeSpan.FromMilliseconds(Math.Min(MaxTickMs, _settings.BackupArchiveIntervalMs))
-                )
-            )
+            TimeSpan tick = TimeSpan.FromMilliseconds(Math.Min(MaxTickMs, _settings.BackupArchiveIntervalMs));
+            bool isWoken = _thread.Wait(_wake.Task, tick);
+            if (isWoken)
             {
                 Interlocked.Exchange(ref _wake, NewSignal());
             }
@@ -284,7 +305,7 @@ internal sealed class BackupScheduler
         _isLeader = _host.StartedReplica.Status.Leader == _host.Id;
         if (wanted is not null || (_isLeader && !wasLeader))
         {
-            _listedMs = NowMs - PollMs;
+            MakeListingDue();
         }
 
         Attempt(_list);
@@ -366,10 +387,9 @@ internal sealed class BackupScheduler
     private void Fail(BackupJob job, Exception failure)
     {
         _writer.ReleaseChanges();
-        _listedMs = NowMs - PollMs;
+        MakeListingDue();
 
-        // The target may be full of backups that the retention flags, which may have been lowered since, no longer
-        // select.
+        // Prune after a failed backup too: the target may be full, and the retention flags may have been lowered.
         if (_justVerified is null && job == _backup && _writer.Backups is [.., var newest])
         {
             _justVerified = newest;
@@ -451,9 +471,7 @@ internal sealed class BackupScheduler
         ArchiveFile? newest = _writer.Backups is [.., var last] ? last : null;
         bool needsNewStart =
             _writer.NeedsBackup || _writer.NeedsRepairByBackup || (_isLeader && newest?.KeyId != _archive.KeyId);
-        bool isDue =
-            !(Now < LastSuccess?.AddMilliseconds(_settings.BackupIntervalMs))
-            || (needsNewStart && NowMs >= _nextUnscheduled.AtMs);
+        bool isDue = !HasRecentBackup || (needsNewStart && NowMs >= _nextUnscheduled.AtMs);
         if (!isDue)
         {
             _expectedBackup = null;
@@ -464,7 +482,7 @@ internal sealed class BackupScheduler
         }
 
         long uploadMs = (_host.StartedReplica.View?.UsedBytes ?? 0) * 1000 / _settings.BackupBytesPerSecond;
-        return isDue && (_isLeader || NowMs >= _expectedBackup?.SinceMs + GraceMs + (SlowestUpload * uploadMs));
+        return isDue && (_isLeader || NowMs >= _expectedBackup?.SinceMs + GraceMs + (UploadTimeFactor * uploadMs));
     }
 
     private void Refresh()
@@ -481,7 +499,7 @@ internal sealed class BackupScheduler
 
     private void WriteBackup()
     {
-        bool isUnscheduled = Now < LastSuccess?.AddMilliseconds(_settings.BackupIntervalMs);
+        bool isUnscheduled = HasRecentBackup;
         _justVerified = _writer.WriteBackup(ArchiveMeanwhile);
 
         // Every gap triggers a backup. Repeated gaps could create so many that all older changes are pruned within

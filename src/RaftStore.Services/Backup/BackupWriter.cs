@@ -13,7 +13,8 @@ namespace RaftStore.Services.Backup;
 /// Streams this node's state and changes to the backup target at a limited rate, and tracks what the target holds.
 /// </summary>
 /// <remarks>
-/// The methods block, and run on the thread of <see cref="BackupScheduler"/>. Any thread may read the properties.
+/// The methods block, and run on the thread of <see cref="BackupScheduler"/>. Any thread may read the properties. The
+/// target holds full backups, files of the changes after them, and a manifest that names these files.
 /// </remarks>
 /// <param name="stopping">Once this task has ended, a full backup is abandoned.</param>
 internal sealed class BackupWriter(
@@ -37,13 +38,19 @@ internal sealed class BackupWriter(
     /// </summary>
     private const long ReservedBytes = 256 << 20;
 
+    /// <summary>Deleting a file counts as this many bytes towards the rate limit.</summary>
+    private const int BytesPerDeletion = 64 << 10;
+
+    /// <summary>A smaller file counts as this many bytes in an audit.</summary>
+    private const int MinAuditedBytes = 32 << 10;
+
     // A pass over all files can take days. So it takes turns with a pass over the newest backup and its changes, which
     // matter most.
     private readonly ArchiveAuditor _allFiles = new(archive),
         _newestFiles = new(archive);
     private bool _auditsNewest;
     private volatile IReadOnlyList<ArchiveFile> _backups = [];
-    private long _archived;
+    private long _archivedRevision;
 
     // What the target's manifest should say, and whether it does.
     private volatile BackupManifest? _manifest;
@@ -55,12 +62,14 @@ internal sealed class BackupWriter(
     // All backups, and the changes after the newest one.
     private BackupCatalog? _listed;
 
-    // The revision at which archiving stopped because the next changes were compacted. While _stuckAt equals _archived,
-    // archiving cannot continue without a new full backup.
+    // The revision at which archiving stopped because the next changes were compacted. While _stuckAt equals
+    // _archivedRevision, archiving cannot continue without a new full backup.
     private long _stuckAt;
 
     // Keeps unarchived changes in memory, even if a client compacts them.
     private KvReader? _unarchived;
+
+    // The reader of the state that a full backup is writing now; otherwise null.
     private KvReader? _captured;
     private double _pausedUntilMs;
     private long _activeMs = host.Clock.NowMs;
@@ -69,7 +78,7 @@ internal sealed class BackupWriter(
     public IReadOnlyList<ArchiveFile> Backups => _backups;
 
     /// <summary>The newest revision that can be restored; 0 if there is no backup.</summary>
-    public long ArchivedRevision => Volatile.Read(ref _archived);
+    public long ArchivedRevision => Volatile.Read(ref _archivedRevision);
 
     /// <summary>
     /// True if archiving needs a new full backup, because no backup exists yet or the next changes were compacted.
@@ -148,6 +157,8 @@ internal sealed class BackupWriter(
         ArchiveFile[] backups = [.. catalog.Backups.Where(manifest.Keeps)];
         long reached = (catalog with { Backups = backups }).Ranges() is [.., var range] ? range.LastRevision : 0;
         long archived = Math.Min(reached, manifest.LastRevision);
+
+        // The target may only seem ahead because this node lags, so catch up and compare again.
         if (
             reached > Replica.View?.Revision
             && thread.Wait(Replica.ConfirmReadAsync(DeadlineMs)) == RefusalReason.None
@@ -165,7 +176,8 @@ internal sealed class BackupWriter(
             BackupLog.Lost(log, lost.Path, archive.Location);
         }
 
-        // The first backup is written before the first manifest, so its writer gets until the next listing.
+        // The first backup is written before the first manifest, so a missing manifest counts as damage only from the
+        // next listing on.
         _isPublished = catalog.Manifest?.HasSameText(manifest)
             ?? (known.LastRevision == 0 && catalog.Changes.Count == 0);
         if (_written is not null && catalog.Manifest?.HasSameText(_written) == false)
@@ -181,7 +193,7 @@ internal sealed class BackupWriter(
             Volatile.Write(ref _stuckAt, 0);
         }
 
-        Volatile.Write(ref _archived, archived);
+        Volatile.Write(ref _archivedRevision, archived);
     }
 
     /// <summary>
@@ -191,11 +203,11 @@ internal sealed class BackupWriter(
     public void WriteChanges()
     {
         ArchiveFile[] repaired = [.. Manifest.Lost.Where(IsInHistory)];
-        long after = repaired.Select(file => file.After!.Value).Append(_archived).Min();
+        long after = repaired.Select(file => file.After!.Value).Append(_archivedRevision).Min();
         KvReader? reader;
         using (KvReader? newest = Replica.OpenReader(continued: _unarchived))
         {
-            reader = Keep(newest?.View.Revision >= after ? newest.KeepChangesAfter(after) : null);
+            reader = ReplaceUnarchived(newest?.View.Revision >= after ? newest.KeepChangesAfter(after) : null);
         }
 
         if (reader is null || Replica.Status is not { Divergence: null } status)
@@ -205,8 +217,12 @@ internal sealed class BackupWriter(
 
         try
         {
-            KvView view =
-                reader.FirstChange <= after + 1 ? reader.View : throw new RevisionCompactedException(after + 1);
+            if (reader.FirstChange > after + 1)
+            {
+                throw new RevisionCompactedException(after + 1);
+            }
+
+            KvView view = reader.View;
             ArchiveFile file = new(host.Cluster, view.Revision, Now, after, archive.KeyId);
             ArchiveFile? previous =
                 Manifest.Last?.Revision <= after
@@ -237,7 +253,7 @@ internal sealed class BackupWriter(
                         Pause(bytes / ChangesSpeedup, reader);
                     }
 
-                    Keep(reader.KeepChangesAfter(view.Revision));
+                    ReplaceUnarchived(reader.KeepChangesAfter(view.Revision));
                 },
                 bytes => Pause(bytes / ChangesSpeedup, _unarchived)
             );
@@ -247,11 +263,11 @@ internal sealed class BackupWriter(
                     .With(file, view.AppliedIndex)
                     .WithRepaired([.. repaired.Where(lost => lost.Revision <= file.Revision)])
             );
-            Volatile.Write(ref _archived, view.Revision);
+            Volatile.Write(ref _archivedRevision, view.Revision);
         }
         catch (RevisionCompactedException)
         {
-            Keep(null);
+            ReplaceUnarchived(null);
             Volatile.Write(ref _stuckAt, after);
             BackupLog.Gap(log, after);
         }
@@ -278,7 +294,7 @@ internal sealed class BackupWriter(
 
         if (!CanArchive)
         {
-            Keep(captured.Reader.KeepChangesAfter(view.Revision));
+            ReplaceUnarchived(captured.Reader.KeepChangesAfter(view.Revision));
         }
 
         _captured = captured.Reader;
@@ -318,8 +334,12 @@ internal sealed class BackupWriter(
             settings.WeeklyBackupsKept
         );
         BackupManifest before = Manifest;
-        Publish(manifest => (before = manifest.WithListed(_listed!.Backups)).Pruned(retention, verified));
-        archive.DeletePruned(before, Manifest, () => Step(bytes: 64 << 10, meanwhile));
+        Publish(manifest =>
+        {
+            before = manifest.WithListed(_listed!.Backups);
+            return before.Pruned(retention, verified);
+        });
+        archive.DeletePruned(before, Manifest, () => Step(BytesPerDeletion, meanwhile));
         Refresh();
     }
 
@@ -335,7 +355,7 @@ internal sealed class BackupWriter(
         long fileBytes = 0;
         while (countedBytes < maxBytes && CheckNext() is (var file, var damage))
         {
-            countedBytes += Math.Max(fileBytes, 32 << 10);
+            countedBytes += Math.Max(fileBytes, MinAuditedBytes);
             fileBytes = 0;
             bool wasLost = Manifest.Repaired.Contains(file);
             if (damage is not null && !wasLost)
@@ -375,8 +395,9 @@ internal sealed class BackupWriter(
     public void NoteProgress() => Volatile.Write(ref _activeMs, host.Clock.NowMs);
 
     /// <summary>Stops retaining unarchived changes, so that compaction can free them.</summary>
-    public void ReleaseChanges() => Keep(null);
+    public void ReleaseChanges() => ReplaceUnarchived(null);
 
+    /// <summary>True for a file of changes that this node's history still has; false for a full backup.</summary>
     private bool IsInHistory(ArchiveFile file) => file.After + 1 >= Replica.View?.FirstChange;
 
     /// <summary>
@@ -401,7 +422,9 @@ internal sealed class BackupWriter(
         _isPublished = true;
     }
 
-    /// <summary>Lets long work yield after a number of bytes.</summary>
+    /// <summary>
+    /// Runs between the pieces of long work: checks for a shutdown, keeps the rate limit, and lets other work run.
+    /// </summary>
     private void Step(int bytes, Action meanwhile)
     {
         if (stopping.IsCompleted)
@@ -413,7 +436,7 @@ internal sealed class BackupWriter(
         meanwhile();
     }
 
-    private KvReader? Keep(KvReader? unarchived)
+    private KvReader? ReplaceUnarchived(KvReader? unarchived)
     {
         _unarchived?.Dispose();
         _unarchived = unarchived;
@@ -424,14 +447,19 @@ internal sealed class BackupWriter(
     /// Captures a state that includes every acknowledged write. If a node could back up a stale state, an isolated node
     /// could replace newer backups with outdated ones.
     /// </summary>
-    private CapturedState Capture() =>
-        OutcomeMapper.OfRead(thread.Wait(Replica.ConfirmReadAsync(DeadlineMs))) is { } refused
-            ? throw new BackupException(BackupError.Unavailable, refused.Detail.TrimEnd('.'))
-            : thread.Wait(Replica.CaptureAsync())
-                ?? throw new BackupException(
-                    BackupError.Unavailable,
-                    "this node is quarantined, overloaded or loading a snapshot"
-                );
+    private CapturedState Capture()
+    {
+        if (OutcomeMapper.OfRead(thread.Wait(Replica.ConfirmReadAsync(DeadlineMs))) is { } refused)
+        {
+            throw new BackupException(BackupError.Unavailable, refused.Detail.TrimEnd('.'));
+        }
+
+        return thread.Wait(Replica.CaptureAsync())
+            ?? throw new BackupException(
+                BackupError.Unavailable,
+                "this node is quarantined, overloaded or loading a snapshot"
+            );
+    }
 
     /// <summary>
     /// Throws if the backup would fill the data directory's disk, which would stop writes. If the backup target and the
@@ -445,11 +473,14 @@ internal sealed class BackupWriter(
             existing = Path.GetDirectoryName(existing);
         }
 
+        if (existing is null || !Directory.Exists(settings.DataPath))
+        {
+            return;
+        }
+
+        DriveInfo disk = new(existing);
         if (
-            existing is not null
-            && Directory.Exists(settings.DataPath)
-            && new DriveInfo(existing) is var disk
-            && disk.TotalSize == new DriveInfo(settings.DataPath).TotalSize
+            disk.TotalSize == new DriveInfo(settings.DataPath).TotalSize
             && disk.AvailableFreeSpace - fileBytes < ReservedBytes + (2 * view.UsedBytes)
         )
         {
@@ -476,6 +507,7 @@ internal sealed class BackupWriter(
         bool isUrgent =
             stopping.IsCompleted
             || (reader?.FirstChange < Replica.View?.FirstChange && Replica.StoreMemoryBytes > host.Budget.QuotaBytes);
+        // Pauses add up until they reach a millisecond. Idle time earns at most a millisecond of credit.
         _pausedUntilMs = isUrgent
             ? nowMs
             : Math.Max(_pausedUntilMs, nowMs - 1) + (1000.0 * bytes / settings.BackupBytesPerSecond);

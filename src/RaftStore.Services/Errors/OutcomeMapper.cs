@@ -103,6 +103,7 @@ internal static class OutcomeMapper
                 CurrentRevision = result.Previous?.ModRevision ?? 0,
                 StoreRevision = result.Revision,
             },
+            // The Version field holds the conflicting revision here, and the cost limit in the next case.
             KvStatus.RangeChanged => new Problem(
                 ProblemType.ConditionFailed,
                 $"Revision {result.Version} has changed one of the keys. Nothing was reverted. Look at a new preview."

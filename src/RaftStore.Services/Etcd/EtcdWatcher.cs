@@ -95,6 +95,7 @@ internal sealed class EtcdWatcher : IWatchListener
     /// <summary>The query for a watch request; null if the requested range is empty.</summary>
     public static WatchQuery? ToQuery(WatchCreateRequest request)
     {
+        // An empty key stands for the smallest key, a single zero byte.
         KvRange range = EtcdMessages.ToRange(request.Key.IsEmpty ? new byte[1] : request.Key, request.RangeEnd);
         return range.IsEmpty
             ? null
@@ -208,6 +209,7 @@ internal sealed class EtcdWatcher : IWatchListener
             Events = isEncoded ? null : changes.ConvertAll(ToEvent),
         };
 
+    /// <summary>Converts a change. Version 0 marks a deletion.</summary>
     private static Event ToEvent(WatchedChange change) =>
         change.Item.Version == 0
             ? new Event

@@ -53,6 +53,8 @@ internal sealed class WatchSession : IAsyncDisposable
     private readonly WatchCall _call;
     private readonly IServerStreamWriter<WatchResponse> _responses;
     private readonly WatchOwner _owner;
+
+    /// <summary>Cancelled when the stream ends, for any reason.</summary>
     private readonly CancellationTokenSource _end;
 
     /// <summary>Guards the response stream and the watches.</summary>
@@ -92,8 +94,13 @@ internal sealed class WatchSession : IAsyncDisposable
     /// </summary>
     private readonly WakeSignal _caughtUp = new();
 
+    /// <summary>Until this time, a new watch may reuse the last confirmation by a quorum.</summary>
     private long _confirmedUntilMs = long.MinValue;
     private long _nextId;
+
+    /// <summary>
+    /// The progress requests that have no response yet. The first one starts the task that serves them.
+    /// </summary>
     private int _progressRequests;
 
     /// <summary>The highest revision from which the client may resume one of its watches.</summary>
@@ -300,9 +307,9 @@ internal sealed class WatchSession : IAsyncDisposable
     }
 
     /// <summary>
-    /// A quorum's confirmation costs more than the rest of a new watch. So a burst of watches shares one, while this
-    /// node has applied every entry that it knows of. At worst, such a watch also reports a write that another node had
-    /// just acknowledged, as any watch in etcd may.
+    /// True if a new watch needs a ReadIndex round. This confirmation by a quorum costs more than the rest of a new
+    /// watch. So a burst of watches shares one, while this node has applied every entry that it knows of. At worst,
+    /// such a watch also reports a write that another node had just acknowledged, as any watch in etcd may.
     /// </summary>
     private bool NeedsConfirmation(ReplicaStatus status) =>
         !status.IsLeaderless
@@ -330,7 +337,7 @@ internal sealed class WatchSession : IAsyncDisposable
             return;
         }
 
-        long id = request.WatchId != 0 ? request.WatchId : FreeId();
+        long id = request.WatchId != 0 ? request.WatchId : TakeNextId();
         ResponseHeader header =
             request.StartRevision == 0 && stream is not null ? _host.HeaderAt(stream.Revision) : _host.Header();
         batch.Add(
@@ -343,7 +350,7 @@ internal sealed class WatchSession : IAsyncDisposable
         );
         if (stream is null)
         {
-            KeepId(id);
+            ReserveCompactedId(id);
             batch.Add(
                 new WatchResponse
                 {
@@ -364,7 +371,7 @@ internal sealed class WatchSession : IAsyncDisposable
 
     private bool IsInUse(long id) => _watches.ContainsKey(id) || _compacted.Contains(id);
 
-    private void KeepId(long id)
+    private void ReserveCompactedId(long id)
     {
         if (_compacted.Count < MaxCompacted)
         {
@@ -372,7 +379,7 @@ internal sealed class WatchSession : IAsyncDisposable
         }
     }
 
-    private long FreeId()
+    private long TakeNextId()
     {
         while (IsInUse(_nextId))
         {
@@ -391,7 +398,8 @@ internal sealed class WatchSession : IAsyncDisposable
         };
 
     /// <summary>
-    /// The end of a login ends the whole stream instead: clients resume a broken stream, but never a cancelled watch.
+    /// True if a denial cancels only one watch. If the caller's login has ended, the whole stream ends instead: clients
+    /// resume a broken stream, but never a cancelled watch.
     /// </summary>
     private bool EndsOnlyTheWatch(AccessDeniedException denied) =>
         denied.IsAuthenticated || !_call.Service.Caller.IsAuthenticated;
@@ -450,7 +458,8 @@ internal sealed class WatchSession : IAsyncDisposable
     {
         try
         {
-            watch.IsCatchingUp = !watch.Stream.TryReadNew(watch.Unsent = []);
+            watch.Unsent = [];
+            watch.IsCatchingUp = !watch.Stream.TryReadNew(watch.Unsent);
         }
         catch (AccessDeniedException denied) when (EndsOnlyTheWatch(denied))
         {
@@ -577,16 +586,18 @@ internal sealed class WatchSession : IAsyncDisposable
     }
 
     /// <summary>
-    /// Requests that arrive while a notification is pending share the next one, because the pending one may have an
-    /// older revision.
+    /// Sends progress notifications until every request has one. Requests that arrive while a notification is pending
+    /// share the next one, because the pending one may have an older revision.
     /// </summary>
     private async Task ServeProgressRequestsAsync()
     {
         try
         {
-            for (int count = 1; count > 0; count = Interlocked.Add(ref _progressRequests, -count))
+            int pending = 1;
+            while (pending > 0)
             {
                 await SendProgressAsync();
+                pending = Interlocked.Add(ref _progressRequests, -pending);
             }
         }
         catch (Exception failure)
@@ -648,8 +659,8 @@ internal sealed class WatchSession : IAsyncDisposable
     }
 
     /// <summary>
-    /// The read is linearizable while there is a leader, because the client may know of writes that this node has not
-    /// applied yet.
+    /// Reads the store's revision, and retries until that succeeds. The read is linearizable while there is a leader,
+    /// because the client may know of writes that this node has not applied yet.
     /// </summary>
     private async Task<long> ReadRevisionAsync()
     {
@@ -693,7 +704,7 @@ internal sealed class WatchSession : IAsyncDisposable
 
         if (last.CompactRevision != 0)
         {
-            KeepId(last.WatchId);
+            ReserveCompactedId(last.WatchId);
         }
 
         batch.Add(last with { Header = _host.Header() });

@@ -13,8 +13,9 @@ using static RaftStore.Contracts.HealthImpacts;
 namespace RaftStore.Services.Health;
 
 /// <summary>
-/// The one definition of a node's health (ADR 55). The probes, systemd, <c>kvctl</c>, the dashboard and the metrics all
-/// read it. Thread-safe.
+/// Defines and runs the checks of a node's health (ADR 55). Each <c>Find</c> method of a check returns its fault, or
+/// null if it passes. The probes, systemd, <c>kvctl</c>, the dashboard and the metrics all use these checks.
+/// Thread-safe.
 /// </summary>
 /// <param name="audit">Null without <c>--audit-log</c>.</param>
 /// <param name="backups">Null without <c>--backup-to</c>.</param>
@@ -333,7 +334,9 @@ internal sealed class HealthService(
     private static bool IsNearlyFull(PrefixQuota quota) =>
         quota.UsedBytes >= quota.MaxBytes * HighPrefixUse || quota.UsedKeys >= quota.MaxKeys * HighPrefixUse;
 
-    /// <summary>A fuller store fails the check <c>quota</c>.</summary>
+    /// <summary>
+    /// True if the store is full enough for advice. An even fuller store fails the check <c>quota</c>.
+    /// </summary>
     private bool IsStoreFilling() =>
         node.View is { } view
         && QuotaUsage.Of(view, settings.QuotaBytes) is { Percent: >= HighUse * 100, IsNearlyFull: false };
@@ -342,13 +345,8 @@ internal sealed class HealthService(
     {
         List<string> exposed = [];
         Member? self = node.Members?.Find(node.Id);
-        foreach (
-            (string purpose, string? url) in new[]
-            {
-                ("clients", self?.ClientAddress),
-                ("nodes", $"tcp://{self?.PeerAddress}"),
-            }
-        )
+        (string, string?)[] listeners = [("clients", self?.ClientAddress), ("nodes", $"tcp://{self?.PeerAddress}")];
+        foreach ((string purpose, string? url) in listeners)
         {
             if (
                 Uri.TryCreate(url, UriKind.Absolute, out Uri? address)
@@ -429,7 +427,7 @@ internal sealed class HealthService(
         );
     }
 
-    /// <summary>A node without a usable state cannot serve reads either, but another check says why.</summary>
+    /// <summary>Passes if the node has no usable state, because another check reports that.</summary>
     private HealthFault? FindMissingQuorum()
     {
         if (node.StatusOrNull is not { Loading: null, Divergence: null, LostFiles: null } status)
@@ -442,6 +440,7 @@ internal sealed class HealthService(
             return new("The node has no leader, so it serves only stale reads");
         }
 
+        // A negative time means that the node does not know when its state was last up to date.
         if (status.FreshAsOfMs < 0)
         {
             return node.Counters.ConfirmedReads == 0
@@ -462,7 +461,7 @@ internal sealed class HealthService(
             )
             : null;
 
-    /// <summary>A node without its files holds its writes back, although its disk works.</summary>
+    /// <summary>Passes if the node has lost files: it then holds its writes back, although its disk works.</summary>
     private HealthFault? FindStuckDisk() =>
         node.StatusOrNull is { IsDiskStuck: true, LostFiles: null }
             ? new("The disk is stuck. Writes need working disks on a majority")
@@ -555,10 +554,11 @@ internal sealed class HealthService(
             );
     }
 
-    private HealthFault? FindFailingIssuers() =>
-        string.Join(' ', issuers.Failures) is { Length: > 0 } failures
-            ? new("The keys of an issuer cannot be refreshed", failures)
-            : null;
+    private HealthFault? FindFailingIssuers()
+    {
+        string failures = string.Join(' ', issuers.Failures);
+        return failures.Length > 0 ? new("The keys of an issuer cannot be refreshed", failures) : null;
+    }
 
     private HealthFault? FindFailingJobs()
     {

@@ -9,7 +9,7 @@ using RaftStore.Services.Keys;
 
 namespace RaftStore.Services.History;
 
-/// <summary>A request for one page of the log.</summary>
+/// <summary>A request for one page of the change log, which lists revisions and the keys that they changed.</summary>
 /// <param name="Since">Only later revisions are listed; null for the whole history.</param>
 /// <param name="Until">The newest revision to list; null for now.</param>
 /// <param name="MaxRevisions">The most revisions on the page.</param>
@@ -77,7 +77,7 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
                 null
             );
 
-    /// <summary>Reads one page of the log.</summary>
+    /// <summary>Reads one page of the change log.</summary>
     public async ValueTask<(ChangeLogResponse? Response, Problem? Problem)> ListAsync(
         ServiceCallContext call,
         ReadOutcome read,
@@ -86,13 +86,13 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
     {
         KvView view = read.View!;
         long since = view.CompactedRevision;
-        if (
-            (
-                Resolve(read, query.Until, out long until)
-                ?? (query.Since is null ? null : Resolve(read, query.Since, out since))
-            ) is
-            { } problem
-        )
+        Problem? problem = Resolve(read, query.Until, out long until);
+        if (problem is null && query.Since is not null)
+        {
+            problem = Resolve(read, query.Since, out since);
+        }
+
+        if (problem is not null)
         {
             return (null, problem);
         }
@@ -208,7 +208,8 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
         // The request may be a retry of a revert that was applied before its target was compacted. Only the state
         // machine knows.
         bool mayBeRetry = problem?.Type == ProblemType.Compacted && call.Guard?.OnceKey is not null;
-        if ((preview?.To ?? (mayBeRetry ? to.Revision : null)) is not { } revision)
+        long? target = preview?.To ?? (mayBeRetry ? to.Revision : null);
+        if (target is not { } revision)
         {
             return (null, problem);
         }
@@ -228,38 +229,40 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
         ChangeOutcome outcome = await store.RevertAsync(
             call,
             command,
-            1 + RequestCost.SeatsOf(preview?.Cost ?? 0),
-            preview?.PutBytes ?? 0
+            seats: 1 + RequestCost.SeatsOf(preview?.Cost ?? 0),
+            putBytes: preview?.PutBytes ?? 0
         );
         KvResult result = outcome.Result;
-        return outcome.Problem is null
-            ? (
-                new RevertResponse(
-                    result.Revision,
-                    revision,
-                    result.Version,
-                    result.Deleted,
-                    preview?.Leased ?? 0,
-                    preview?.LeasedKeys ?? []
-                ),
-                null
-            )
-            : (
-                null,
-                result.Status switch
-                {
-                    KvStatus.AlreadyCompacted => problem ?? outcome.Problem,
-                    KvStatus.RangeTooLarge => new Problem(
-                        ProblemType.RangeTooLarge,
-                        "The revert does not fit, so nothing was changed. The history must keep the values that it "
-                            + "replaces, and the rest of a revision that it takes back in part. The store must hold "
-                            + "the restored values beside their old versions. Raise the setting historyPercent or "
-                            + "the quota, or revert a prefix that covers the whole revision. Deleting keys may push "
-                            + "the old values out of the history."
-                    ),
-                    _ => outcome.Problem,
-                }
+        if (outcome.Problem is null)
+        {
+            // The result of a revert counts its puts in the Version field.
+            RevertResponse response = new(
+                result.Revision,
+                To: revision,
+                Puts: result.Version,
+                Deletes: result.Deleted,
+                preview?.Leased ?? 0,
+                preview?.LeasedKeys ?? []
             );
+            return (response, null);
+        }
+
+        return (
+            null,
+            result.Status switch
+            {
+                KvStatus.AlreadyCompacted => problem ?? outcome.Problem,
+                KvStatus.RangeTooLarge => new Problem(
+                    ProblemType.RangeTooLarge,
+                    "The revert does not fit, so nothing was changed. The history must keep the values that it "
+                        + "replaces, and the rest of a revision that it takes back in part. The store must hold "
+                        + "the restored values beside their old versions. Raise the setting historyPercent or "
+                        + "the quota, or revert a prefix that covers the whole revision. Deleting keys may push "
+                        + "the old values out of the history."
+                ),
+                _ => outcome.Problem,
+            }
+        );
     }
 
     /// <summary>The name of an author's kind in the API.</summary>
@@ -307,6 +310,7 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
 
     private static string KindOf(LoggedChange change)
     {
+        // Version 0 marks a deletion. A deletion names a lease only if that lease's expiry caused it.
         if (change.Version > 0)
         {
             return "put";

@@ -9,7 +9,8 @@ namespace RaftStore.Services.Inspection;
 internal sealed record HeldLock(string Name, IReadOnlyList<LockClaimant> Claimants, int Waiting)
 {
     /// <summary>
-    /// True for the names that <c>RaftStore.DistributedLock</c> gives to the places in its queues (ADR 47).
+    /// True for the names that <c>RaftStore.DistributedLock</c> gives to the places in its queues (ADR 47). Such a name
+    /// ends with an id of 16 characters.
     /// </summary>
     public bool IsPlaceInQueue =>
         Name.Split('/') switch

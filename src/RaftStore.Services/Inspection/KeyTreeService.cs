@@ -158,10 +158,11 @@ internal sealed class KeyTreeService(TimeProvider time) : IDisposable
     /// Finds the end of the path segment that follows the prefix in a key. The segment ends at the next slash, or at
     /// the end of the key.
     /// </summary>
-    private static (int Length, bool IsPrefix) LevelOf(ReadOnlySpan<byte> key, int prefixLength) =>
-        key[prefixLength..].IndexOf((byte)'/') is >= 0 and int slash
-            ? (prefixLength + slash + 1, true)
-            : (key.Length, false);
+    private static (int Length, bool IsPrefix) LevelOf(ReadOnlySpan<byte> key, int prefixLength)
+    {
+        int slash = key[prefixLength..].IndexOf((byte)'/');
+        return slash >= 0 ? (prefixLength + slash + 1, true) : (key.Length, false);
+    }
 
     private PrefixUsage? FindCached(byte[] prefix, long revision) =>
         Array
@@ -183,12 +184,14 @@ internal sealed class KeyTreeService(TimeProvider time) : IDisposable
     private sealed class LargestPrefixTracker(int prefixLength)
     {
         private readonly PriorityQueue<PrefixNode, long> _largest = new();
+
+        // The current subtree or key: its name is the first _level.Length bytes of _name, and _part is its size so far.
         private readonly byte[] _name = new byte[HardLimits.MaxKeyBytes];
         private (int Length, bool IsPrefix) _level;
         private (long Keys, long Bytes) _part;
         private (long Keys, long Bytes) _total;
 
-        /// <returns>Always true.</returns>
+        /// <returns>Always true, so that the scan continues.</returns>
         public bool Add(in KvItemSpan item)
         {
             if (!_level.IsPrefix || !item.Key.StartsWith(_name.AsSpan(0, _level.Length)))

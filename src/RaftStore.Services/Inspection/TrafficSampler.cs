@@ -20,12 +20,14 @@ internal readonly record struct SampledKey(string Latin1, bool IsPrefix)
     {
         ReadOnlySpan<byte> start = range.Start.Span;
         ReadOnlySpan<byte> end = range.End.GetValueOrDefault().Span;
+        // The range of a single key ends at that key plus a zero byte. Any other range is shown as a prefix that covers
+        // it.
         bool isKey = end is [.. var head, 0] && head.SequenceEqual(start);
         int length =
             isKey || KvRange.Prefix(range.Start).Contains(range) ? start.Length : start.CommonPrefixLength(end);
         return new SampledKey(
             Encoding.Latin1.GetString(start[..Math.Min(length, MaxBytes)]),
-            !isKey || length > MaxBytes
+            IsPrefix: !isKey || length > MaxBytes
         );
     }
 }
@@ -102,10 +104,8 @@ internal sealed class TrafficSampler(TimeProvider time)
             if (age >= WindowLength)
             {
                 _previous = window.Summarize(age);
-                _current = new SamplingWindow(
-                    now,
-                    1 + (int)(window.Requests * window.Stride / age.TotalSeconds / MaxSamplesPerSecond)
-                );
+                double requestsPerSecond = window.Requests * window.Stride / age.TotalSeconds;
+                _current = new SamplingWindow(now, stride: 1 + (int)(requestsPerSecond / MaxSamplesPerSecond));
             }
 
             return _previous ?? window.Summarize(age);
@@ -153,9 +153,9 @@ internal sealed class TrafficSampler(TimeProvider time)
         /// <summary>The number of sampled requests.</summary>
         public long Requests { get; set; }
 
-        public HeavyHitters<(SampledKey, bool)> Keys { get; } = new(Counters);
+        public HeavyHitters<(SampledKey Item, bool IsWrite)> Keys { get; } = new(Counters);
 
-        public HeavyHitters<(SampledClient, bool)> Clients { get; } = new(Counters);
+        public HeavyHitters<(SampledClient Item, bool IsWrite)> Clients { get; } = new(Counters);
 
         public TrafficEstimate Summarize(TimeSpan age) => new((long)age.TotalMilliseconds, Rank(Keys), Rank(Clients));
 
@@ -163,7 +163,7 @@ internal sealed class TrafficSampler(TimeProvider time)
         /// Estimates the totals from the samples. Items with a single sample are omitted as noise, unless every request
         /// was sampled.
         /// </summary>
-        private (T, long, long)[] Rank<T>(HeavyHitters<(T Item, bool IsWrite)> hitters)
+        private (T Item, long Reads, long Writes)[] Rank<T>(HeavyHitters<(T Item, bool IsWrite)> hitters)
             where T : notnull =>
             [
                 .. hitters

@@ -81,9 +81,12 @@ internal sealed class HttpIssuerTransport(ServerSettings settings) : IIssuerTran
             message.Headers.UserAgent.ParseAdd("raftstore");
             using HttpResponseMessage response = await client.SendAsync(message);
             byte[] body = await response.Content.ReadAsByteArrayAsync();
-            return response.IsSuccessStatusCode
-                ? body
-                : throw new IssuerException(DescribeRefusal(request, url, response.StatusCode, body));
+            if (!response.IsSuccessStatusCode)
+            {
+                throw new IssuerException(DescribeRefusal(request, url, response.StatusCode, body));
+            }
+
+            return body;
         }
         catch (Exception failure)
             when (failure is HttpRequestException or IOException or OperationCanceledException or FormatException)
@@ -134,7 +137,8 @@ internal sealed class HttpIssuerTransport(ServerSettings settings) : IIssuerTran
     }
 
     /// <summary>
-    /// A token goes only to the server that its flag names, whatever an issuer's record or its discovery document says.
+    /// Reads this node's token for a server; null if it has none. A token goes only to the server that its flag names,
+    /// whatever an issuer's record or its discovery document says.
     /// </summary>
     private async Task<string?> ReadOwnTokenAsync(Uri url)
     {

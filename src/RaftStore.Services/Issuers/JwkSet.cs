@@ -29,7 +29,7 @@ internal static class JwkSet
     /// <summary>The fields that are kept. A private key's are not among them.</summary>
     private static readonly string[] PublicFields = ["kty", "kid", "alg", "n", "e", "crv", "x", "y"];
 
-    /// <summary>The library's cache would keep withdrawn keys.</summary>
+    /// <summary>Creates the verifiers. Its cache is off, because it would keep withdrawn keys.</summary>
     private static readonly CryptoProviderFactory Providers = new() { CacheSignatureProviders = false };
 
     /// <summary>True for the algorithms that a token may name.</summary>
@@ -96,6 +96,7 @@ internal static class JwkSet
             return false;
         }
 
+        // An RSA modulus may have one extra byte, for a leading zero.
         return KindOf(key) switch
         {
             Rsa => LengthOf(key, "n") is >= MinModulusBytes and <= MaxModulusBytes + 1

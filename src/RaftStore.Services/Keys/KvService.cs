@@ -51,7 +51,7 @@ internal sealed class KvService(
     private KvView? View => Replica.View;
 
     /// <summary>The deadline of a call that begins now, in milliseconds on the node's clock.</summary>
-    private long TimeoutMs => host.Clock.NowMs + settings.RequestTimeoutMs;
+    private long DefaultDeadlineMs => host.Clock.NowMs + settings.RequestTimeoutMs;
 
     /// <summary>
     /// Waits until this node has caught up as far as the read requires, and returns the state to read from.
@@ -196,12 +196,8 @@ internal sealed class KvService(
         }
 
         ReadOnlyMemory<byte> command = transaction.Encode();
-        if (
-            await CheckTransactionAsync(
-                command.Length - (command.Length <= HardLimits.MaxValueBytes ? uncountedBytes : 0)
-            ) is
-            { } tooLong
-        )
+        int countedBytes = command.Length - (command.Length <= HardLimits.MaxValueBytes ? uncountedBytes : 0);
+        if (await CheckTransactionAsync(countedBytes) is { } tooLong)
         {
             return new ChangeOutcome(default, tooLong);
         }
@@ -233,7 +229,7 @@ internal sealed class KvService(
                 transaction.ValueBytes > 0,
                 ContinuationThread.ThreadPool
             );
-            return Noted(WithReader(written, before));
+            return Audited(WithReader(written, before));
         }
 
         using ReadOutcome read = await ScanAsync(call, new ReadConstraints(IsStale: isStale));
@@ -249,10 +245,10 @@ internal sealed class KvService(
             await fairness.NextTimeSlice(call);
         }
 
-        Count(result);
-        return Noted(WithReader(new ChangeOutcome(result, OutcomeMapper.OfResult(result)), read.Reader));
+        AddToTotalCost(result);
+        return Audited(WithReader(new ChangeOutcome(result, OutcomeMapper.OfResult(result)), read.Reader));
 
-        ChangeOutcome Noted(ChangeOutcome outcome)
+        ChangeOutcome Audited(ChangeOutcome outcome)
         {
             call.Audit?.Succeeded = outcome.Problem is null ? outcome.Result.Status == KvStatus.Done : null;
             return outcome;
@@ -326,10 +322,8 @@ internal sealed class KvService(
         {
             Guard = call.Guard is { Lock: not null } guard ? guard with { OnceKey = null, Acknowledged = 0 } : null,
         };
-        if (
-            RevisionBump.Above(Math.Max(aboveRevision, read.View!.Revision), host.UnixTimeMs)
-            is not ({ } revision and <= RevisionBump.MaxRequested)
-        )
+        long? raised = RevisionBump.Above(Math.Max(aboveRevision, read.View!.Revision), host.UnixTimeMs);
+        if (raised is not { } revision || revision > RevisionBump.MaxRequested)
         {
             return new ChangeOutcome(default, new Problem(ProblemType.InvalidRequest, RevisionBump.TooHigh));
         }
@@ -351,7 +345,7 @@ internal sealed class KvService(
 
         if (valueBytes <= HardLimits.MaxValueBytes)
         {
-            RefusalReason unsure = await Replica.ConfirmReadAsync(TimeoutMs);
+            RefusalReason unsure = await Replica.ConfirmReadAsync(DefaultDeadlineMs);
             if (unsure != RefusalReason.None)
             {
                 return OutcomeMapper.BeforeWrite(unsure);
@@ -402,8 +396,8 @@ internal sealed class KvService(
     }
 
     /// <summary>
-    /// A write's cost is known only once it is applied. But one that compares many keys must not be under way many
-    /// times at once, so it takes seats for them. Deletes need none, because each key is deleted only once.
+    /// The extra seats for the keys that a transaction compares. A write's cost is known only once it is applied, but
+    /// many costly comparisons must not run at once. Deletes need none, because each key is deleted only once.
     /// </summary>
     private static long SeatsToCompare(KvTransaction transaction, KvReader? reader)
     {
@@ -412,13 +406,13 @@ internal sealed class KvService(
             return 0;
         }
 
-        // Further ranges take thousands of seats by their number.
+        // Count only the first ranges. A transaction with more already takes thousands of seats for their number.
         return RequestCost.SeatsOf(
             transaction.ComparedRanges.Take(KvTransaction.MaxOperations).Sum(reader.CountLatest)
         );
     }
 
-    private void Count(in KvResult result)
+    private void AddToTotalCost(in KvResult result)
     {
         if (result.Cost > 0)
         {
@@ -429,6 +423,9 @@ internal sealed class KvService(
     /// <summary>
     /// Checks a command, proposes it, and waits for its outcome. A usual write is suspended only once, at the end.
     /// </summary>
+    /// <param name="unguarded">
+    /// The encoded command, still without the caller's credential, idempotency key and fence.
+    /// </param>
     /// <param name="admission">The write's ticket, which this method ends.</param>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<ChangeOutcome> ProposeAsync(
@@ -503,7 +500,7 @@ internal sealed class KvService(
             isApplied = written.Certainty == WriteCertainty.Applied;
             extraCost = RequestCost.SeatsOf(written.Result.Cost);
             fairness.Charge(call.Caller, written.Result.Cost);
-            Count(written.Result);
+            AddToTotalCost(written.Result);
             return OutcomeOf(call, written);
         }
         finally
@@ -519,9 +516,9 @@ internal sealed class KvService(
         KvResult denied = new(
             hasAccount ? KvStatus.Forbidden : KvStatus.Unauthenticated,
             View?.Revision ?? 0,
-            0,
-            0,
-            null
+            Version: 0,
+            Deleted: 0,
+            Previous: null
         );
         return OutcomeOf(call, new ProposalOutcome(WriteCertainty.Applied, RefusalReason.None, denied));
     }
@@ -578,8 +575,12 @@ internal sealed class KvService(
             $"The value is longer than {MaxValueBytes} bytes (the cluster's setting valueBytesMax)."
         );
 
+    /// <summary>
+    /// Takes the state that a read sees, restricted to the caller's permissions, and checks the read's constraints.
+    /// </summary>
     private ReadOutcome TakeView(in ServiceCallContext call, in ReadConstraints constraints)
     {
+        // The staleness of a linearizable read is reported as -1.
         long stalenessMs = -1;
         if (constraints.IsStale)
         {
@@ -609,9 +610,11 @@ internal sealed class KvService(
         }
 
         long revision = constraints.Revision ?? view?.Revision ?? 0;
-        problem ??= constraints.At is { } at
-            ? MomentResolver.Resolve(reader!, at, host.Time.GetUtcNow(), constraints.IsStale, out revision)
-            : null;
+        if (problem is null && constraints.At is { } at)
+        {
+            problem = MomentResolver.Resolve(reader!, at, host.Time.GetUtcNow(), constraints.IsStale, out revision);
+        }
+
         if (problem is not null)
         {
             reader?.Dispose();

@@ -17,9 +17,11 @@ internal static class MomentResolver
         KvView view = reader.View;
         if (moment.Fix(now).Time is not { } time)
         {
-            return CheckReadable(view, revision = moment.Revision!.Value, isStale);
+            revision = moment.Revision!.Value;
+            return CheckReadable(view, revision, isStale);
         }
 
+        // At that time, the store was at one of the revisions from first to revision. Normally they are the same.
         (long first, revision) = reader.RevisionsAt(time.ToUnixTimeMilliseconds());
         if (first < view.CompactedRevision && revision <= view.CompactedRevision)
         {

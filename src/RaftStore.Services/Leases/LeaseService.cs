@@ -27,14 +27,17 @@ internal sealed class LeaseService
     private readonly ReplicaHost _host;
     private readonly KvService _store;
     private readonly Authorizer _permissions;
+
+    // Each batcher combines one step of many concurrent requests: the read before the permission check, the renewal in
+    // memory, the renewal through the log, and the query for the remaining time.
     private readonly LeaseBatcher<Problem?> _catchingUp;
     private readonly LeaseBatcher<KvResult?> _inMemory;
     private readonly LeaseBatcher<ChangeOutcome> _logged;
     private readonly LeaseBatcher<long?> _queries;
 
     /// <summary>
-    /// True from a renewal in memory that took too long until a quick one through the log. A distant or lagging node
-    /// would fail every time.
+    /// True while renewals skip the attempt in memory, which would always time out on a distant or lagging node. A late
+    /// renewal in memory sets it, and a quick one through the log clears it.
     /// </summary>
     private volatile bool _isTooSlow;
 
@@ -168,7 +171,10 @@ internal sealed class LeaseService
             return null;
         }
 
-        return new KvResult(KvStatus.Done, view.Revision, 0, 0, null) { Lease = new LeaseGrant(id, lease.TtlMs) };
+        return new KvResult(KvStatus.Done, view.Revision, Version: 0, Deleted: 0, Previous: null)
+        {
+            Lease = new LeaseGrant(id, lease.TtlMs),
+        };
     }
 
     private bool CanRenewInMemory(long id) =>
@@ -276,7 +282,9 @@ internal sealed class LeaseService
 
         if (view.Table<LeasesView>().Find(id) is not { } lease)
         {
-            return OutcomeMapper.OfResult(new KvResult(KvStatus.LeaseNotFound, view.Revision, 0, 0, null));
+            return OutcomeMapper.OfResult(
+                new KvResult(KvStatus.LeaseNotFound, view.Revision, Version: 0, Deleted: 0, Previous: null)
+            );
         }
 
         return lease.MayBeControlledBy(caller.Account, granted) ? null : Authorizer.Refuse(isAuthenticated: true);

@@ -8,8 +8,9 @@ namespace RaftStore.Services.Locks;
 
 /// <summary>Takes locks and wins elections for the callers of both APIs (ADR 48). Thread-safe.</summary>
 /// <remarks>
-/// A retry shares its claim with the request that it repeats, which may still run on another node. One rule keeps the
-/// two from harming each other: a request that gives up deletes the claim only if no later request has asked for it.
+/// A claim is a key in a lock's queue; the first claim holds the lock. A retry shares its claim with the request that
+/// it repeats, which may still run on another node. One rule keeps the two from harming each other: a request that
+/// gives up deletes the claim only if no later request has asked for it.
 /// </remarks>
 internal sealed class LockService(
     ReplicaHost host,
@@ -31,7 +32,10 @@ internal sealed class LockService(
     /// <summary>Errors with this status or a higher one come from the cluster, not from the request.</summary>
     private const int ServerErrorStatus = 500;
 
-    private static readonly Problem Lost = new(
+    /// <summary>How often a waiting request renews its own lease within one TTL.</summary>
+    private const int RenewalsPerTtl = 3;
+
+    private static readonly Problem ClaimLost = new(
         ProblemType.LockNotHeld,
         "You are no longer in this lock's queue: your key or its lease has ended. Ask again, with a new Idempotency-Key if you sent one."
     );
@@ -80,10 +84,10 @@ internal sealed class LockService(
 
         if (read.View!.Locks.Queue(name).FirstOrDefault(queued => queued.Lease == lease) is not { } claim)
         {
-            return LockOutcome.Refused(Lost);
+            return LockOutcome.Refused(ClaimLost);
         }
 
-        // The caller is taken for the claim's creator, so any later request may still delete the claim.
+        // Request 0 stands for the request that created the claim, so any later request may still delete the claim.
         return await WaitAsync(call, new LockTicket(claim, Request: 0, claim.Token), ttlMs: 0, endMs, caller);
     }
 
@@ -112,7 +116,7 @@ internal sealed class LockService(
             // The result may be the remembered one of an earlier request, so this request must ask for the claim
             // itself.
             LockOutcome repeated = await RepeatAsync(call, outcome.Ticket.Claim, request.TtlMs);
-            if (outcome.IsHolder && repeated.Problem == Lost)
+            if (outcome.IsHolder && repeated.Problem == ClaimLost)
             {
                 // A retry gets the first result, even if the lock has been released since.
                 return outcome;
@@ -127,7 +131,7 @@ internal sealed class LockService(
 
             // The request joins the queue again if the lease that it renews has expired during an outage, or if another
             // request has deleted its key.
-            if (outcome.Problem != Lost || isIdempotent || (request.Lease != 0 && !ticket.IsSuperseded))
+            if (outcome.Problem != ClaimLost || isIdempotent || (request.Lease != 0 && !ticket.IsSuperseded))
             {
                 break;
             }
@@ -165,7 +169,7 @@ internal sealed class LockService(
     {
         if (refused.Type == ProblemType.KeyNotFound)
         {
-            return Lost;
+            return ClaimLost;
         }
 
         if (refused.Type == ProblemType.ConditionFailed)
@@ -180,6 +184,7 @@ internal sealed class LockService(
         return refused;
     }
 
+    /// <summary>Waits for the lock, and leaves the queue if the wait ends without it.</summary>
     private async Task<LockOutcome> WaitOrLeaveAsync(
         ServiceCallContext call,
         AcquireLockCommand request,
@@ -189,7 +194,8 @@ internal sealed class LockService(
     )
     {
         LockTicket ticket = joined.Ticket!;
-        if (joined.IsHolder && (ticket.Request != 0 || !caller.IsCancellationRequested))
+        bool isRepeated = ticket.Request != 0;
+        if (joined.IsHolder && (isRepeated || !caller.IsCancellationRequested))
         {
             // A repeated request never releases the lock, because the earlier one may have returned it.
             return joined;
@@ -209,7 +215,7 @@ internal sealed class LockService(
             throw;
         }
 
-        if (waited.IsHolder || waited.Problem == Lost)
+        if (waited.IsHolder || waited.Problem == ClaimLost)
         {
             return waited;
         }
@@ -250,7 +256,7 @@ internal sealed class LockService(
             bool isWoken = await WaitForChangeAsync(
                 call.Caller,
                 ticket,
-                ttlMs > 0 ? Math.Min(leftMs, ttlMs / 3) : leftMs,
+                ttlMs > 0 ? Math.Min(leftMs, ttlMs / RenewalsPerTtl) : leftMs,
                 end.Token
             );
             if (end.IsCancellationRequested || (!isWoken && host.Clock.NowMs >= endMs))
@@ -313,7 +319,8 @@ internal sealed class LockService(
             permissions.WhenDeniedAsync(caller, granted => granted.MayWrite(keys), end.Token)
         );
         await end.CancelOnContextAsync();
-        return first != turn || await turn;
+        bool isDenied = first != turn;
+        return isDenied || await turn;
     }
 
     /// <summary>
@@ -325,7 +332,7 @@ internal sealed class LockService(
         LockClaim claim = ticket.Claim;
         if (await CatchUpAsync(call, claim, renews: ttlMs > 0) is { } unsure)
         {
-            return LockOutcome.Refused(unsure.Type == ProblemType.LeaseNotFound ? Lost : unsure);
+            return LockOutcome.Refused(unsure.Type == ProblemType.LeaseNotFound ? ClaimLost : unsure);
         }
 
         if (View is not { } view)
@@ -340,7 +347,7 @@ internal sealed class LockService(
 
         if (view.Locks.Find(claim) is not { } current)
         {
-            return LockOutcome.Refused(Lost);
+            return LockOutcome.Refused(ClaimLost);
         }
 
         bool isHolder = view.Locks.Holder(claim.Name.Span) == current;

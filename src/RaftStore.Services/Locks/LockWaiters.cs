@@ -12,6 +12,8 @@ internal sealed class LockWaiters(ReplicaHost host, int maxStalenessMs)
 {
     private readonly Lock _gate = new();
     private readonly HashSet<Waiter> _waiting = [];
+
+    // The locks at the last check. While they are unchanged, no waiter needs to be checked again.
     private LockIndex? _seen;
     private SharedClaimsView? _seenShared;
     private bool _isFollowing;
@@ -61,7 +63,7 @@ internal sealed class LockWaiters(ReplicaHost host, int maxStalenessMs)
 
     private async Task FollowAsync()
     {
-        // The caller holds the lock.
+        // Leave the caller's thread, which holds _gate.
         await Task.Yield();
         TimeSpan interval = TimeSpan.FromMilliseconds(maxStalenessMs / 2);
         using ITimer checking = host.Supervisor.StartTimer(Job.LockWaits, WakeAllIfStale, interval, interval, _ =>
@@ -131,6 +133,7 @@ internal sealed class LockWaiters(ReplicaHost host, int maxStalenessMs)
                 ticket.IsSuperseded = true;
             }
 
+            // A missing claim is gone only if this node has reached the revision that created it, which is its token.
             LockClaim? current = view.Locks.Find(claim);
             bool isDecided = current is null
                 ? view.Revision >= claim.Token

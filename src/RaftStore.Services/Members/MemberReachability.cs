@@ -59,13 +59,14 @@ internal sealed class MemberReachability(MemberHost host)
         Configuration members = host.StartedReplica.Status.Configuration;
         string old = members.Find(replaced)?.PeerAddress ?? added.Peer;
         Task<PeerProbeResult> asking = host.ProbeAsync(added.Peer, TimeoutMs);
-        if (
-            replaced == host.Id
-            || (
-                (old == added.Peer ? await asking : await host.ProbeAsync(old, TimeoutMs)).Node is { } alive
-                && IsMember(alive, replaced)
-            )
-        )
+        bool isAlive = replaced == host.Id;
+        if (!isAlive)
+        {
+            PeerProbeResult atOldAddress = old == added.Peer ? await asking : await host.ProbeAsync(old, TimeoutMs);
+            isAlive = atOldAddress.Node is { } node && IsMember(node, replaced);
+        }
+
+        if (isAlive)
         {
             return Alive(members.Find(replaced)?.Name ?? added.Name, members);
         }
@@ -84,14 +85,17 @@ internal sealed class MemberReachability(MemberHost host)
     {
         Task<PeerProbeResult>? asking =
             replica.PeerAddress == added.Peer ? null : host.ProbeAsync(replica.PeerAddress, TimeoutMs);
-        return await CheckNewAsync(added)
-            ?? (
-                asking is not null && (await asking).Node is { } alive && IsMember(alive, replica.Id)
-                    ? MemberProblems.Conflict(
-                        $"The read replica {replica.Name} is alive at {replica.PeerAddress}. Stop it, or choose another name."
-                    )
-                    : null
-            );
+        if (await CheckNewAsync(added) is { } refused)
+        {
+            return refused;
+        }
+
+        bool isAlive = asking is not null && (await asking).Node is { } node && IsMember(node, replica.Id);
+        return isAlive
+            ? MemberProblems.Conflict(
+                $"The read replica {replica.Name} is alive at {replica.PeerAddress}. Stop it, or choose another name."
+            )
+            : null;
     }
 
     /// <summary>

@@ -86,12 +86,12 @@ internal sealed class MemberService(MemberHost host, Authorizer permissions, Ser
         Member? named = members.Members.LastOrDefault(member =>
             member.Name == text && !(meansVoter && members.IsLearner(member.Id))
         );
-        id = named?.Id
-            ?? (
-                Digits.TryParse(text, out uint number) && members.IsMember(new NodeId(number))
-                    ? new NodeId(number)
-                    : NodeId.None
-            );
+        id = named?.Id ?? NodeId.None;
+        if (named is null && Digits.TryParse(text, out uint number) && members.IsMember(new NodeId(number)))
+        {
+            id = new NodeId(number);
+        }
+
         return id.IsNone
             ? new Problem(
                 ProblemType.MemberNotFound,
@@ -152,15 +152,13 @@ internal sealed class MemberService(MemberHost host, Authorizer permissions, Ser
         MembershipChange change = Repeats(added, present, members, replaces)
             ? added.ToUpdate(present!.Id)
             : added.ToAddition(replaces);
-        return ChangeAsync(
-            call,
-            change,
-            force
-                ? null
-                : () =>
-                    replaces.IsNone
-                        ? _reachability.CheckNewAsync(added)
-                        : _reachability.CheckReplacementAsync(added, replaces)
+        if (force)
+        {
+            return ChangeAsync(call, change);
+        }
+
+        return ChangeAsync(call, change, () =>
+            replaces.IsNone ? _reachability.CheckNewAsync(added) : _reachability.CheckReplacementAsync(added, replaces)
         );
     }
 
@@ -181,13 +179,12 @@ internal sealed class MemberService(MemberHost host, Authorizer permissions, Ser
     {
         // Only a read replica may take over a read replica's name. If any node could take the name, a read replica that
         // rejoined without --read-replica would become a voter.
-        foreach (
-            Member lost in Members.Learners.Where(learner =>
-                learner is { IsReadReplica: true, Instance: not 0 }
-                && learner.Instance != added.Instance
-                && (learner.Name == added.Name ? added.IsReadReplica : learner.PeerAddress == added.Peer)
-            )
-        )
+        IEnumerable<Member> conflicting = Members.Learners.Where(learner =>
+            learner is { IsReadReplica: true, Instance: not 0 }
+            && learner.Instance != added.Instance
+            && (learner.Name == added.Name ? added.IsReadReplica : learner.PeerAddress == added.Peer)
+        );
+        foreach (Member lost in conflicting)
         {
             MemberChangeOutcome removed = await ChangeAsync(call, new MemberRemoval(lost.Id, Force: false), () =>
                 _reachability.CheckEvictionAsync(added, lost)
@@ -306,12 +303,16 @@ internal sealed class MemberService(MemberHost host, Authorizer permissions, Ser
             return false;
         }
 
-        return added.Instance != 0
-            ? members.IsLearner(present.Id) || present.Instance == added.Instance
-            : present.Instance == 0
-                && !replaces.IsNone
-                && present.Replaces == replaces
-                && members.IsLearner(present.Id);
+        bool isJoinRequest = added.Instance != 0;
+        if (isJoinRequest)
+        {
+            return members.IsLearner(present.Id) || present.Instance == added.Instance;
+        }
+
+        return present.Instance == 0
+            && !replaces.IsNone
+            && present.Replaces == replaces
+            && members.IsLearner(present.Id);
     }
 
     private long DeadlineOf(in ServiceCallContext call) =>
@@ -347,9 +348,9 @@ internal sealed class MemberService(MemberHost host, Authorizer permissions, Ser
         // So far, only the leader is known to have applied the membership change. A linearizable read ensures that this
         // node has applied the change too. A leader that removed itself skips the linearizable read, because it has
         // already applied the change and can no longer confirm reads.
-        bool isShown = change is MemberRemoval && Replica.Status.AppliedConfiguration.WasRemoved(outcome.Member);
+        bool isAppliedHere = change is MemberRemoval && Replica.Status.AppliedConfiguration.WasRemoved(outcome.Member);
         Problem? unread =
-            isShown || await Replica.ConfirmReadAsync(DeadlineOf(call)) == RefusalReason.None
+            isAppliedHere || await Replica.ConfirmReadAsync(DeadlineOf(call)) == RefusalReason.None
                 ? null
                 : new Problem(
                     ProblemType.Timeout,

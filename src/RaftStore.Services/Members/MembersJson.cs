@@ -10,6 +10,9 @@ namespace RaftStore.Services.Members;
 /// <summary>Validates the requests that change members, and builds their response.</summary>
 internal static class MembersJson
 {
+    /// <summary>An instance id has 64 bits, and is written in hexadecimal.</summary>
+    private const int InstanceDigits = 16;
+
     /// <summary>Checks a request to add or replace a member.</summary>
     /// <returns>The error, or null.</returns>
     public static Problem? Validate(AddMemberRequest body, out NewMember member)
@@ -18,7 +21,7 @@ internal static class MembersJson
         bool hasValidInstance =
             body.Instance is null
             || (
-                body.Instance.Length == 16
+                body.Instance.Length == InstanceDigits
                 && ulong.TryParse(
                     body.Instance,
                     NumberStyles.AllowHexSpecifier,

@@ -40,17 +40,15 @@ internal sealed class UpgradeService(NodeHost host, Authorizer permissions, Serv
         }
 
         RulesVersion newest = supported.Values.Append(RulesVersion.Latest).Max();
-        return newest == active
-            ? (active, active, null)
-            : (
-                active,
-                newest,
-                Refusal(replica.Status.Configuration, supported, newest)
-                    ?? await permissions.CheckNewestAsync(call, deadlineMs)
-                    ?? OutcomeMapper.OfWrite(
-                        await replica.WriteAsync(new UpgradeRulesCommand(newest).Encode(), deadlineMs)
-                    )
-            );
+        if (newest == active)
+        {
+            return (active, active, null);
+        }
+
+        Problem? problem = Refusal(replica.Status.Configuration, supported, newest)
+            ?? await permissions.CheckNewestAsync(call, deadlineMs)
+            ?? OutcomeMapper.OfWrite(await replica.WriteAsync(new UpgradeRulesCommand(newest).Encode(), deadlineMs));
+        return (active, newest, problem);
     }
 
     /// <summary>

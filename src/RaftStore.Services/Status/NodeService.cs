@@ -49,7 +49,7 @@ internal sealed class NodeService(ReplicaHost host, ServerSettings settings)
     /// True if this read replica is short of memory or disk space. The leader then sends it no entries, so it cannot
     /// even learn the outcome of a write that it forwards.
     /// </summary>
-    public bool IsSuspended => IsReadReplica && StatusOrNull is { HasMemory: false } or { HasLogSpace: false };
+    public bool IsSuspended => IsReadReplica && StatusOrNull is ({ HasMemory: false } or { HasLogSpace: false });
 
     /// <summary>Why this read replica serves no data; null if it does, or if this node is not a read replica.</summary>
     public Problem? ReadReplicaProblem
@@ -147,8 +147,8 @@ internal sealed class NodeService(ReplicaHost host, ServerSettings settings)
     public KvView? View => host.Replica?.View;
 
     /// <summary>
-    /// What only a real machine has: peers, certificates and a startup. The requests of simulated clients need none of
-    /// it.
+    /// The host as a real node, with peers, certificates and a startup. The cast would fail in the simulator, whose
+    /// requests never need these.
     /// </summary>
     private NodeHost Machine => (NodeHost)host;
 

@@ -45,6 +45,8 @@ internal sealed class ProgressNotifier(
     private ITimer? _timer;
     private long _tick;
     private long _latest;
+
+    /// <summary>How many more watches may be notified before their interval is over.</summary>
     private int _earlyLeft;
 
     /// <summary>Adds a watch. Call <see cref="Unsubscribe"/> when it ends.</summary>
@@ -53,7 +55,11 @@ internal sealed class ProgressNotifier(
     {
         lock (_queue)
         {
-            ProgressSubscription subscription = new(watch) { Queued = (_tick - _ticksPerInterval, 0, 0) };
+            // A new watch counts as having waited for a whole interval, so it is due at the next tick.
+            ProgressSubscription subscription = new(watch)
+            {
+                Queued = (Tick: _tick - _ticksPerInterval, Revision: 0, Changes: 0),
+            };
             _queue.AddFirst(subscription.Node);
             TimeSpan period = TimeSpan.FromMilliseconds(intervalMs / _ticksPerInterval);
             _timer ??= supervisor.StartTimer(Job.WatchProgress, Tick, period, period);
@@ -96,8 +102,10 @@ internal sealed class ProgressNotifier(
                 // The count of changes starts anew when the node loads a snapshot.
                 bool isFarBehind =
                     watch.Queued.Revision <= middle || Math.Abs(changes - watch.Queued.Changes) >= MaxChangesBehind;
-                if (!hasWaited && (watch.Queued.Revision >= latest || (!isFarBehind && _earlyLeft <= 0)))
+                bool isDueEarly = watch.Queued.Revision < latest && (isFarBehind || _earlyLeft > 0);
+                if (!hasWaited && !isDueEarly)
                 {
+                    // The remaining watches were queued later, so they are not due either.
                     return;
                 }
 

@@ -21,8 +21,13 @@ internal sealed class WatchGroup(WatchQuery query, object client, long after, Wa
     /// </summary>
     private readonly LinkedList<WatchStream> _caughtUp = [];
 
+    /// <summary>The messages that some watch may still need, oldest first; null if there are none.</summary>
     private List<WatchedRevision>? _unread;
     private long _unreadBytes;
+
+    /// <summary>
+    /// The group has every message after this revision. It is <see cref="long.MaxValue"/> once abandoned.
+    /// </summary>
     private long _after = after;
 
     /// <summary>The key range and filters that the group's watches share.</summary>
@@ -217,7 +222,7 @@ internal sealed class WatchGroup(WatchQuery query, object client, long after, Wa
     private void Discard(long upTo)
     {
         int count = 0;
-        for (; count < _unread?.Count && _unread[count].Revision <= upTo; count++)
+        for (; _unread is not null && count < _unread.Count && _unread[count].Revision <= upTo; count++)
         {
             backlog.Remove(_unread[count]);
             _unreadBytes -= _unread[count].MemoryBytes;

@@ -72,14 +72,18 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
     /// Guards the index and the lists below. This lock is also held while a watch is added or removed.
     /// </summary>
     private readonly Lock _gate = new();
+
+    /// <summary>The groups that match the current change.</summary>
     private readonly List<WatchGroup> _found = [];
 
     /// <summary>The changes that have been copied out of the store, but not dispatched yet.</summary>
     private readonly List<WatchedChange> _copied = [];
 
     /// <summary>Each group's message for the current revision; null if the message was too large.</summary>
-    private readonly Dictionary<WatchGroup, WatchedRevision?> _open = [];
-    private readonly HashSet<WatchGroup> _told = [];
+    private readonly Dictionary<WatchGroup, WatchedRevision?> _openMessages = [];
+
+    /// <summary>The groups that the last dispatch has woken.</summary>
+    private readonly HashSet<WatchGroup> _notified = [];
     private readonly HashSet<IWatchListener> _afterDispatch = [];
 
     /// <summary>The groups that are out of the index until the current dispatch ends.</summary>
@@ -98,6 +102,8 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
     /// by this much, so that a watch that is up to date has time to take a revision that is larger than the limit.
     /// </summary>
     private long _largestBytes;
+
+    // The revision whose messages are being built, and their memory so far.
     private long _openRevision;
     private long _openBytes;
 
@@ -117,6 +123,8 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
     private bool _isFollowing;
     private long _nextCheckMs;
     private long _checkedApplyTimeUs;
+
+    /// <summary>What the previous check found; see <see cref="Stall"/>.</summary>
     private WatchStallReason _suspected;
     private volatile WatchStallReason _stall;
     private volatile int _stalls;
@@ -208,11 +216,11 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
 
     private async Task FollowAsync()
     {
-        // The caller holds the lock.
+        // Leave the caller's thread, which holds the lock.
         await Task.Yield();
         while (await FollowOnceAsync(host.StartedReplica))
         {
-            int watches = _told.Sum(group => group.Members);
+            int watches = _notified.Sum(group => group.Members);
             if (watches >= WatchesPerMs)
             {
                 await host.DelayAsync(Math.Min(watches / WatchesPerMs, MaxGatherMs));
@@ -234,8 +242,8 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
             _isFollowing = false;
             _deferred.Clear();
             _copied.Clear();
-            _open.Clear();
-            _told.Clear();
+            _openMessages.Clear();
+            _notified.Clear();
             _afterDispatch.Clear();
             foreach (WatchGroup group in groups)
             {
@@ -266,14 +274,15 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
             || Volatile.Read(ref _watches) > MaxInlineWatches
         )
         {
+            // Too much work for the event loop's thread, so continue on the thread pool.
             await Task.Yield();
         }
 
         lock (_gate)
         {
-            _told.Clear();
-            bool goesOn = !_index.IsEmpty && reason != RefusalReason.ShuttingDown;
-            using KvReader? reader = goesOn ? replica.OpenReader(ReaderKind.Node, _unseen) : null;
+            _notified.Clear();
+            bool keepsFollowing = !_index.IsEmpty && reason != RefusalReason.ShuttingDown;
+            using KvReader? reader = keepsFollowing ? replica.OpenReader(ReaderKind.Node, _unseen) : null;
             if (reader is not null && replica.Status.Divergence is null)
             {
                 Follow(reader);
@@ -288,8 +297,8 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
             }
 
             _afterDispatch.Clear();
-            _isFollowing = goesOn;
-            return goesOn;
+            _isFollowing = keepsFollowing;
+            return keepsFollowing;
         }
     }
 
@@ -320,6 +329,7 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
         }
     }
 
+    /// <summary>Dispatches all changes after <see cref="Seen"/>.</summary>
     private void Follow(KvReader reader)
     {
         if (RevisionLead(reader.View) > _revisionLead && _seen + 1 < reader.View.WatchableRevision)
@@ -385,12 +395,13 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
 
         _found.Clear();
         _index.Find(change.Item.Key.Span, _found);
-        if ((_matches += _found.Count) > MaxMatches && _found.Count > MaxOverlap)
+        _matches += _found.Count;
+        if (_matches > MaxMatches && _found.Count > MaxOverlap)
         {
             DeferOverlappingGroups();
         }
 
-        WatchedChange? alone = null;
+        WatchedChange? withoutPrevious = null;
         WatchedChange? withPrevious = null;
         foreach (WatchGroup group in _found)
         {
@@ -399,18 +410,20 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
                 continue;
             }
 
-            if (!_open.TryGetValue(group, out WatchedRevision? message))
+            if (!_openMessages.TryGetValue(group, out WatchedRevision? message))
             {
-                _open.Add(group, message = new WatchedRevision(_openRevision));
+                message = new WatchedRevision(_openRevision);
+                _openMessages.Add(group, message);
             }
 
             if (message is not null)
             {
                 message.Add(
                     group.Query.WantsPrevious
-                        ? withPrevious ??= Count(change)
-                        : alone ??= Count(new WatchedChange(change.Item, null))
+                        ? withPrevious ??= Charge(change)
+                        : withoutPrevious ??= Charge(new WatchedChange(change.Item, null))
                 );
+                // The change is shared, so each message adds only a reference.
                 _openBytes += sizeof(long);
             }
         }
@@ -437,9 +450,9 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
         foreach (WatchGroup group in _found.Where(group => greedy.Contains(group.Client)))
         {
             _index.Remove(group);
-            _open.Remove(group);
+            _openMessages.Remove(group);
             _deferred.Add(group);
-            _told.Add(group);
+            _notified.Add(group);
             group.Restart(_lastRevision, quietUpTo: _openRevision - 1);
         }
 
@@ -453,24 +466,32 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
     private void DropLargestMessages()
     {
         _openBytes = 0;
-        foreach ((WatchGroup group, WatchedRevision? message) in _open.OrderBy(open => open.Value?.MemoryBytes))
+        foreach ((WatchGroup group, WatchedRevision? message) in _openMessages.OrderBy(open => open.Value?.MemoryBytes))
         {
-            bool fits = _openBytes + message?.MemoryBytes <= host.Budget.Responses.MaxPermitBytes / 2;
-            _openBytes += fits ? message!.MemoryBytes : 0;
-            _open[group] = fits ? message : null;
+            if (message is not null && _openBytes + message.MemoryBytes <= host.Budget.Responses.MaxPermitBytes / 2)
+            {
+                _openBytes += message.MemoryBytes;
+            }
+            else
+            {
+                _openMessages[group] = null;
+            }
         }
     }
 
-    private WatchedChange Count(WatchedChange change)
+    private WatchedChange Charge(WatchedChange change)
     {
         _openBytes += WatchedChange.MemoryOf(1, change.Bytes);
         return change;
     }
 
+    /// <summary>
+    /// Hands the current revision's messages to their groups, and keeps the backlog within its limit.
+    /// </summary>
     private void Publish()
     {
         long beforeBytes = _backlog.Bytes;
-        foreach ((WatchGroup group, WatchedRevision? message) in _open)
+        foreach ((WatchGroup group, WatchedRevision? message) in _openMessages)
         {
             if (message is null)
             {
@@ -480,10 +501,10 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
 
             host.Supervisor.Failpoint?.Invoke(Job.WatchDispatch);
             group.Publish(message);
-            _told.Add(group);
+            _notified.Add(group);
         }
 
-        _open.Clear();
+        _openMessages.Clear();
         _largestBytes = Math.Max(beforeBytes > _maxBacklogBytes ? _largestBytes : 0, _backlog.Bytes - beforeBytes);
         if (_backlog.Bytes - _largestBytes > _maxBacklogBytes)
         {
@@ -497,9 +518,10 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
     /// </summary>
     private void TrimBacklog()
     {
+        long targetBytes = _maxBacklogBytes / 4 * 3;
         for (
             long keptBytes = _maxBacklogBytes / 2;
-            keptBytes > 0 && _backlog.Bytes - _largestBytes > _maxBacklogBytes / 4 * 3;
+            keptBytes > 0 && _backlog.Bytes - _largestBytes > targetBytes;
             keptBytes /= 2
         )
         {

@@ -18,12 +18,18 @@ internal sealed class WatchIndex
     public WatchGroup? Get(WatchQuery query)
     {
         IntervalNode? node = _root;
-        while (node is not null && WatchQuery.Compare(query, node.Query) is not 0 and int order)
+        while (node is not null)
         {
+            int order = WatchQuery.Compare(query, node.Query);
+            if (order == 0)
+            {
+                return node.Group;
+            }
+
             node = order < 0 ? node.Left : node.Right;
         }
 
-        return node?.Group;
+        return null;
     }
 
     /// <summary>Adds a group with a new query.</summary>
@@ -167,6 +173,7 @@ internal sealed class WatchIndex
             return this;
         }
 
+        /// <summary>Of a query and those in a subtree, the one with the highest range end.</summary>
         private static WatchQuery Further(WatchQuery query, IntervalNode? child) =>
             query.Keys.End is { } end && child is not null && child.Reaches(end.Span) ? child._furthest : query;
     }

@@ -96,7 +96,7 @@ internal sealed partial class WatchService(
 
         call.Audit?.Revision = after ?? view.Revision;
         long first = view.WatchableRevision;
-        if (after < first - 1)
+        if (after is not null && after < first - 1)
         {
             return (
                 null,
@@ -123,13 +123,8 @@ internal sealed partial class WatchService(
         }
 
         owner ??= NewOwner(call.Caller);
-        if (
-            host.Budget.Streams.TryAcquire(
-                owner.Client,
-                WatchBytes + query.Keys.Start.Length + query.Keys.End.GetValueOrDefault().Length
-            )
-            is not { } memory
-        )
+        int idleBytes = WatchBytes + query.Keys.Start.Length + query.Keys.End.GetValueOrDefault().Length;
+        if (host.Budget.Streams.TryAcquire(owner.Client, idleBytes) is not { } memory)
         {
             permit.Dispose();
             return (null, Refuse(call.Caller));

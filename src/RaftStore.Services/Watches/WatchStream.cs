@@ -32,8 +32,14 @@ internal sealed class WatchStream : IDisposable
     private readonly LinkedListNode<WatchStream> _member;
     private readonly int _stallsAtStart;
     private AuthView _rules;
+
+    // The permissions that passed the last check.
     private AccountPermissions? _granted;
+
+    // The caller has sent or dropped everything up to this revision.
     private long _handled;
+
+    // The group has reported that this watch has no unread changes up to this revision.
     private long _quietUpTo;
 
     // A watch may start at a revision that the store has not reached yet. Until the store reaches it, EndIfSkipped
@@ -355,10 +361,11 @@ internal sealed class WatchStream : IDisposable
         return Revision > before || Revision == view.Revision ? NextRead.Now : NextRead.AfterPause;
     }
 
+    /// <summary>Reads as much history as the available memory allows.</summary>
     /// <returns>0, or the size of the permit that the watch needs first.</returns>
     private long ReadPiece(KvReader reader, List<WatchedRevision> into)
     {
-        // Settle for a smaller piece, because other clients may hold most of the memory, and never read.
+        // Halve the piece until it fits, because clients that never read may hold most of the memory.
         long neededBytes = Math.Min(Owner.PieceBytes, Memory.CapacityBytes / 4);
         for (; !TryReserve(neededBytes); neededBytes /= 2)
         {
@@ -381,6 +388,7 @@ internal sealed class WatchStream : IDisposable
         }
 
         _permit.ShrinkTo(into.Sum(message => message.MemoryBytes));
+        // If the next revision, Revision + 1, can never fit into memory, the client must resume after it.
         ResumeAt = neededBytes > Memory.MaxPermitBytes ? Math.Max(Revision + 2, reader.View.WatchableRevision) : 0;
         return neededBytes;
     }

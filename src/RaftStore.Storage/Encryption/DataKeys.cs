@@ -89,7 +89,7 @@ public sealed class DataKeys
                 : $"--data-key-file has only {string.Join(", ", _keys.Select(key => key.Id))}";
         throw new DataDirectoryException(
             path,
-            -1,
+            offsetBytes: -1,
             $"the file is encrypted with the key {id}, but {given}",
             "Nothing was changed. Give a file with that key"
         )
@@ -108,7 +108,7 @@ public sealed class DataKeys
         return new Cipher(derived, FillRandom);
     }
 
-    /// <summary>Either path may lead through links.</summary>
+    /// <summary>True if a file is inside a directory. Either path may lead through symbolic links.</summary>
     private static bool IsInside(string file, string directory)
     {
         string prefix = Path.TrimEndingDirectorySeparator(RealPathOf(directory)) + Path.DirectorySeparatorChar;
@@ -119,7 +119,8 @@ public sealed class DataKeys
     }
 
     /// <summary>
-    /// A key is the same in every notation, so that it still works after a secret store has changed that.
+    /// Decodes a key from raw bytes, base64 or hexadecimal digits. So a key still works after a secret store has
+    /// changed its notation.
     /// </summary>
     private static byte[] Decode(byte[] line)
     {
@@ -150,6 +151,7 @@ public sealed class DataKeys
     {
         Span<byte> id = stackalloc byte[sizeof(uint)];
         HKDF.DeriveKey(HashAlgorithmName.SHA256, secret, id, salt: [], "raftstore data key id"u8);
+        // 0 is reserved for plaintext.
         return new DataKeyId(Math.Max(1, BinaryPrimitives.ReadUInt32BigEndian(id)));
     }
 }

@@ -37,6 +37,8 @@ public sealed class EncryptedFile : ChunkedFile, IFile
     private readonly Cipher _cipher;
     private readonly byte[] _chunk = new byte[ChunkBytes];
     private readonly byte[] _stored = new byte[StoredChunkBytes];
+
+    /// <summary>The number of the chunk whose plaintext is in <see cref="_chunk"/>; -1 for none.</summary>
     private long _chunkNumber = -1;
 
     private EncryptedFile(IFile file, byte[] header, DataKeys keys)
@@ -88,6 +90,8 @@ public sealed class EncryptedFile : ChunkedFile, IFile
         {
             (long number, long start) = Math.DivRem(offsetBytes, ChunkBytes);
             int count = Math.Min(source.Length, ChunkBytes - (int)start);
+
+            // A chunk that is only partly overwritten must be decrypted first.
             if (start > 0 || count < LengthOf(number))
             {
                 Load(number);

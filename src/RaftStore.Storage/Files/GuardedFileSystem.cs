@@ -1,7 +1,7 @@
 namespace RaftStore.Storage.Files;
 
-/// <summary>Another program has taken files of a running node from their paths.</summary>
-/// <param name="Path">The first file or directory that was missed.</param>
+/// <summary>Says that another program has deleted, moved or replaced files of a running node.</summary>
+/// <param name="Path">The first file or directory that was found missing.</param>
 /// <param name="Obstacle">Why the files cannot be written again, as a clause; null if no attempt has failed.</param>
 public sealed record FileLoss(string Path, string? Obstacle);
 
@@ -22,10 +22,13 @@ public sealed class GuardedFileSystem : IFileSystem, IDisposable
     private readonly string _markerPath;
     private readonly FileId? _rootId;
     private readonly SortedDictionary<string, FileId?> _subdirectories = new(StringComparer.Ordinal);
+
+    /// <summary>The files that are kept open, by path.</summary>
     private readonly SortedDictionary<string, HeldFile> _held = new(StringComparer.Ordinal);
+
     private IDisposable? _lock;
     private FileId? _lockId;
-    private bool _wasLockTaken;
+    private bool _wasLockedByAnotherProcess;
     private bool _isStopped;
     private volatile FileLoss? _loss;
     private volatile FileLoss? _lastRepaired;
@@ -61,6 +64,7 @@ public sealed class GuardedFileSystem : IFileSystem, IDisposable
             // From now on, a segment or a snapshot is the node's own exactly if it is held.
             foreach (string path in DataFilesIn(directory))
             {
+                // Opening a file makes the guard hold it.
                 Open(path, FileOpenMode.Read).Dispose();
             }
         }
@@ -289,7 +293,7 @@ public sealed class GuardedFileSystem : IFileSystem, IDisposable
                 throw new StorageIoException(
                     "open",
                     path,
-                    -1,
+                    offsetBytes: -1,
                     Errno.NoEntry,
                     $"files have vanished, and {_loss?.Obstacle}"
                 );
@@ -338,6 +342,7 @@ public sealed class GuardedFileSystem : IFileSystem, IDisposable
         }
     }
 
+    // Tries to put the lost files back. Each step returns the obstacle that stopped it, or null on success.
     // No error ends the process here, because its memory may hold the only copy of the state.
     private void Repair(FileLoss loss)
     {
@@ -363,7 +368,8 @@ public sealed class GuardedFileSystem : IFileSystem, IDisposable
         }
     }
 
-    // A copy lacks whatever the node has promised since it was made, but the next process would start from it.
+    // If a copy has replaced the data directory, marks it so that no node starts from it. The copy lacks the node's
+    // later votes and entries.
     private void MarkCopy()
     {
         if (IdAt(_root) != _rootId && IsReplacedByCopy() && !_files.FileExists(_markerPath))
@@ -393,16 +399,16 @@ public sealed class GuardedFileSystem : IFileSystem, IDisposable
 
     private string? RegainLock()
     {
-        if (!_wasLockTaken && IdAt(_lockPath) != _lockId)
+        if (!_wasLockedByAnotherProcess && IdAt(_lockPath) != _lockId)
         {
             _lock?.Dispose();
             _lock = _files.TryLock(_lockPath);
             _lockId = IdAt(_lockPath);
-            _wasLockTaken = _lock is null;
+            _wasLockedByAnotherProcess = _lock is null;
         }
 
-        // That process may have changed the files, so this stays true after it has ended.
-        return _wasLockTaken ? $"another process has locked {_lockPath}" : null;
+        // The other process may have changed the files, so the obstacle remains after that process has ended.
+        return _wasLockedByAnotherProcess ? $"another process has locked {_lockPath}" : null;
     }
 
     private string? RewriteAll()

@@ -95,8 +95,8 @@ public sealed class MemoryFileSystem : IFileSystem
         lock (_gate)
         {
             Require(_entries.ContainsKey(source) && DirectoryExists(ParentOf(target)), "rename", from, Errno.NoEntry);
-            Require(Below(target).Length == 0, "rename", from, Errno.NotEmpty);
-            foreach (string key in Below(source).Append(source))
+            Require(Descendants(target).Length == 0, "rename", from, Errno.NotEmpty);
+            foreach (string key in Descendants(source).Append(source))
             {
                 _entries.Remove(key, out FileContent? content);
                 _entries[target + key[source.Length..]] = content;
@@ -113,7 +113,7 @@ public sealed class MemoryFileSystem : IFileSystem
     {
         lock (_gate)
         {
-            Require(Below(KeyOf(path)).Length == 0, "rmdir", path, Errno.NotEmpty);
+            Require(Descendants(KeyOf(path)).Length == 0, "rmdir", path, Errno.NotEmpty);
             Require(DirectoryExists(path) && _entries.Remove(KeyOf(path)), "rmdir", path, Errno.NoEntry);
         }
     }
@@ -182,7 +182,7 @@ public sealed class MemoryFileSystem : IFileSystem
         return _entries[KeyOf(path)]!;
     }
 
-    private string[] Below(string directory) =>
+    private string[] Descendants(string directory) =>
         [.. _entries.Keys.Where(key => key.StartsWith(directory + "/", StringComparison.Ordinal))];
 
     private string[] List(string directory, Func<string, bool> isWanted) =>
@@ -190,7 +190,7 @@ public sealed class MemoryFileSystem : IFileSystem
         {
             Require(DirectoryExists(directory), "readdir", directory, Errno.NoEntry);
             string parent = KeyOf(directory);
-            return Below(parent)
+            return Descendants(parent)
                 .Where(key => ParentOf(key) == parent && isWanted(key))
                 .Select(key => key[(parent.Length + 1)..])
                 .ToArray();
@@ -202,6 +202,7 @@ public sealed class MemoryFileSystem : IFileSystem
     /// </summary>
     private sealed class FileContent
     {
+        /// <summary>The start of the file. All later bytes are zero.</summary>
         private byte[] _start = [];
 
         public ulong Inode { get; init; }
@@ -277,7 +278,7 @@ public sealed class MemoryFileSystem : IFileSystem
 
         public void DataSync()
         {
-            _ = Content;
+            _ = Content; // Throws if the file is closed.
             files.BeforeSync?.Invoke(path);
         }
 

@@ -1,6 +1,8 @@
 namespace RaftStore.Storage.Files;
 
-/// <summary>For systems other than Linux. It recognizes a replaced or truncated file by its length.</summary>
+/// <summary>
+/// Appends lines on systems other than Linux. It recognizes a replaced or truncated file by its length.
+/// </summary>
 internal sealed class PortableAppendFile : IAppendFile
 {
     private readonly string _path;

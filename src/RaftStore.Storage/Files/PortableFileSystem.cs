@@ -129,6 +129,8 @@ public sealed class PortableFileSystem : IFileSystem
             string target = (
                 file.LinkTarget is null ? file : file.ResolveLinkTarget(returnFinalTarget: true)!
             ).FullName;
+
+            // Throws if the target's directory is missing.
             _ = File.GetAttributes(Path.GetDirectoryName(target) ?? target);
             return target;
         });
@@ -147,7 +149,7 @@ public sealed class PortableFileSystem : IFileSystem
                 35 => Errno.WouldBlock, // EAGAIN
                 66 => Errno.NotEmpty, // ENOTEMPTY
                 69 => Errno.QuotaExceeded, // EDQUOT
-                < 35 and not 11 => failure.HResult,
+                < 35 and not 11 => failure.HResult, // The same as on Linux, except for 11 (EDEADLK).
                 _ => 0,
             },
             { HResult: > 0 } => failure.HResult,

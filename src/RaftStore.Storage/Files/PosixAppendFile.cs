@@ -3,13 +3,16 @@ using System.Runtime.InteropServices;
 namespace RaftStore.Storage.Files;
 
 /// <summary>
-/// Makes system calls directly, because <see cref="FileMode.Append"/> does not set <c>O_APPEND</c>: it goes on writing
-/// at its own position after another program has truncated the file. Also, the console's stream hides a broken pipe.
+/// Appends lines to a file, a pipe or a standard stream on Linux.
 /// </summary>
+/// <remarks>
+/// It makes system calls directly, because <see cref="FileMode.Append"/> does not set <c>O_APPEND</c>: it keeps writing
+/// at its own position after another program has truncated the file. Also, the console's stream hides a broken pipe.
+/// </remarks>
 internal sealed partial class PosixAppendFile : IAppendFile
 {
     private const int WriteOnly = 1;
-    private const int AtEnd = 0x400;
+    private const int AtEnd = 0x400; // O_APPEND
     private const int NonBlocking = 0x800;
     private const uint OwnerOnly = 0x180; // 0600
     private const int NoReader = 6; // ENXIO
@@ -81,7 +84,7 @@ internal sealed partial class PosixAppendFile : IAppendFile
         {
             CheckSpace();
         }
-        else if (IsClosedByReader(timeoutMs: 0))
+        else if (WaitForRoomOrHangUp(timeoutMs: 0))
         {
             throw Failure(BrokenPipe);
         }
@@ -119,8 +122,8 @@ internal sealed partial class PosixAppendFile : IAppendFile
             }
             else if (ShouldRepeat())
             {
-                // If the reader has left, the next write says so.
-                _ = IsClosedByReader(Timeout.Infinite);
+                // Wait until there is room. If the reader has left, the next write fails.
+                _ = WaitForRoomOrHangUp(Timeout.Infinite);
             }
             else
             {
@@ -142,8 +145,8 @@ internal sealed partial class PosixAppendFile : IAppendFile
     }
 
     /// <summary>
-    /// The free space is only a hint, because root may use reserved blocks. Allocating decides, but it changes the
-    /// file's time.
+    /// Throws if the disk is full. Low free space is only a hint, because root may use reserved blocks. An attempt to
+    /// allocate gives the answer, but it changes the file's time, so it comes second.
     /// </summary>
     private void CheckSpace()
     {
@@ -164,7 +167,8 @@ internal sealed partial class PosixAppendFile : IAppendFile
     }
 
     /// <summary>Waits until there is room to write, or the reader has left, or the time is over.</summary>
-    private bool IsClosedByReader(int timeoutMs)
+    /// <returns>True if the reader has left.</returns>
+    private bool WaitForRoomOrHangUp(int timeoutMs)
     {
         const short Writable = 0x4;
         const short ErrorOrHangUp = 0x8 | 0x10;

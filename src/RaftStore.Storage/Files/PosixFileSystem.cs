@@ -52,9 +52,12 @@ public sealed class PosixFileSystem : IFileSystem
     {
         if (Libc.StatX(Libc.CurrentDirectory, path, flags: 0, Libc.TypeInodeAndSize, out StatXResult result) != 0)
         {
-            return Marshal.GetLastPInvokeError() is Errno.NoEntry or Errno.NotDirectory
-                ? null
-                : throw Libc.Failure("statx", path);
+            if (WasNotFound())
+            {
+                return null;
+            }
+
+            throw Libc.Failure("statx", path);
         }
 
         return new FileStatus(new FileId(result.Device, result.Inode), result.SizeBytes);
@@ -77,7 +80,7 @@ public sealed class PosixFileSystem : IFileSystem
         }
         else if (errno != Errno.AlreadyExists || !Directory.Exists(path))
         {
-            throw Libc.Failure(errno, "mkdir", path, -1);
+            throw Libc.Failure(errno, "mkdir", path, offsetBytes: -1);
         }
     }
 
@@ -143,7 +146,7 @@ public sealed class PosixFileSystem : IFileSystem
         }
         catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
         {
-            throw new StorageIoException("statvfs", directory, -1, 0, failure.Message, failure);
+            throw new StorageIoException("statvfs", directory, offsetBytes: -1, errno: 0, failure.Message, failure);
         }
     }
 
@@ -164,7 +167,12 @@ public sealed class PosixFileSystem : IFileSystem
             }
 
             file.Dispose();
-            return errno == Errno.WouldBlock ? null : throw Libc.Failure(errno, "flock", path, -1);
+            if (errno == Errno.WouldBlock)
+            {
+                return null;
+            }
+
+            throw Libc.Failure(errno, "flock", path, offsetBytes: -1);
         }
     }
 
@@ -192,7 +200,7 @@ public sealed class PosixFileSystem : IFileSystem
             path = Path.Combine(directory, target);
         }
 
-        throw Libc.Failure(Errno.TooManyLinks, "open", path, -1);
+        throw Libc.Failure(Errno.TooManyLinks, "open", path, offsetBytes: -1);
     }
 
     private static int OpenDescriptor(string path, int flags)
@@ -223,10 +231,15 @@ public sealed class PosixFileSystem : IFileSystem
             return true;
         }
 
-        return Marshal.GetLastPInvokeError() is Errno.NoEntry or Errno.NotDirectory
-            ? false
-            : throw Libc.Failure("access", path);
+        if (WasNotFound())
+        {
+            return false;
+        }
+
+        throw Libc.Failure("access", path);
     }
+
+    private static bool WasNotFound() => Marshal.GetLastPInvokeError() is Errno.NoEntry or Errno.NotDirectory;
 
     private static List<string> List(string directory, Func<string, string[]> entries)
     {
@@ -238,7 +251,7 @@ public sealed class PosixFileSystem : IFileSystem
         }
         catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
         {
-            throw new StorageIoException("readdir", directory, -1, 0, failure.Message, failure);
+            throw new StorageIoException("readdir", directory, offsetBytes: -1, errno: 0, failure.Message, failure);
         }
     }
 }

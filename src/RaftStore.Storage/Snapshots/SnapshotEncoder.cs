@@ -27,8 +27,11 @@ public sealed class SnapshotEncoder : IBufferWriter<byte>, IDisposable
     /// together.
     /// </summary>
     private byte[] _buffer = new byte[SnapshotFormat.BlockHeaderBytes + InitialBufferBytes];
-    private int _count;
+    private int _bufferedBytes;
+
+    /// <summary>The checksum of the last block or of the header, which seeds the next block's checksum.</summary>
     private uint _chain;
+
     private long _blockCount;
     private long _contentBytes;
 
@@ -55,10 +58,10 @@ public sealed class SnapshotEncoder : IBufferWriter<byte>, IDisposable
         ArgumentOutOfRangeException.ThrowIfNegative(count);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(
             count,
-            _buffer.Length - SnapshotFormat.BlockHeaderBytes - _count
+            _buffer.Length - SnapshotFormat.BlockHeaderBytes - _bufferedBytes
         );
-        _count += count;
-        while (_count >= SnapshotFormat.MaxBlockBytes)
+        _bufferedBytes += count;
+        while (_bufferedBytes >= SnapshotFormat.MaxBlockBytes)
         {
             WriteBlock(SnapshotFormat.MaxBlockBytes);
         }
@@ -68,7 +71,7 @@ public sealed class SnapshotEncoder : IBufferWriter<byte>, IDisposable
     public Memory<byte> GetMemory(int sizeHint = 0)
     {
         EnsureCapacity(sizeHint);
-        return _buffer.AsMemory(SnapshotFormat.BlockHeaderBytes + _count);
+        return _buffer.AsMemory(SnapshotFormat.BlockHeaderBytes + _bufferedBytes);
     }
 
     /// <inheritdoc/>
@@ -77,9 +80,9 @@ public sealed class SnapshotEncoder : IBufferWriter<byte>, IDisposable
     /// <summary>Ends the content and writes the trailer with its checksum. Call this only once.</summary>
     public void Complete()
     {
-        if (_count > 0)
+        if (_bufferedBytes > 0)
         {
-            WriteBlock(_count);
+            WriteBlock(_bufferedBytes);
         }
 
         byte[] trailer = new byte[SnapshotFormat.TrailerBytes];
@@ -94,7 +97,7 @@ public sealed class SnapshotEncoder : IBufferWriter<byte>, IDisposable
     private void EnsureCapacity(int sizeHint)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(sizeHint);
-        int needed = SnapshotFormat.BlockHeaderBytes + _count + Math.Max(sizeHint, 1);
+        int needed = SnapshotFormat.BlockHeaderBytes + _bufferedBytes + Math.Max(sizeHint, 1);
         if (needed > _buffer.Length)
         {
             int doubled = Math.Min(2 * _buffer.Length, SnapshotFormat.BlockHeaderBytes + SnapshotFormat.MaxBlockBytes);
@@ -111,8 +114,8 @@ public sealed class SnapshotEncoder : IBufferWriter<byte>, IDisposable
         Write(block);
         _blockCount++;
         _contentBytes += count;
-        _count -= count;
-        _buffer.AsSpan(block.Length, _count).CopyTo(_buffer.AsSpan(SnapshotFormat.BlockHeaderBytes));
+        _bufferedBytes -= count;
+        _buffer.AsSpan(block.Length, _bufferedBytes).CopyTo(_buffer.AsSpan(SnapshotFormat.BlockHeaderBytes));
     }
 
     private void Write(ReadOnlySpan<byte> bytes)

@@ -24,7 +24,10 @@ public sealed class SnapshotFileReader : IDisposable
     private readonly long _headerEnd;
     private long _offset;
     private long _blocks;
+
+    /// <summary>The checksum of the last block or of the header, which seeds the next block's checksum.</summary>
     private uint _chain;
+
     private bool _closed;
 
     /// <summary>Checks the header and the trailer.</summary>
@@ -63,6 +66,8 @@ public sealed class SnapshotFileReader : IDisposable
             Cluster = found;
             _offset = _headerEnd = start + headerBytes;
             _trailerStart = end - SnapshotFormat.TrailerBytes;
+
+            // This only validates the trailer. CheckEnd reads it again for its values.
             _ = SnapshotFormat.ReadTrailer(file, end, path, _headerEnd, stackalloc byte[SnapshotFormat.HashBytes]);
             HashHeader(start, headerBytes);
         }

@@ -82,6 +82,8 @@ internal static class SnapshotFormat
         BinaryPrimitives.WriteInt64LittleEndian(head[40..], metadata.ClusterTimeMs);
         target.Advance(FixedHeaderBytes);
         target.Write(configuration);
+
+        // The four zeros make room for the checksum.
         byte[] header = [.. target.WrittenSpan, 0, 0, 0, 0];
         Invariant.Check(header.Length <= MaxHeaderBytes, $"a snapshot header cannot have {header.Length} bytes");
         BinaryPrimitives.WriteUInt32LittleEndian(header.AsSpan(8), (uint)header.Length);

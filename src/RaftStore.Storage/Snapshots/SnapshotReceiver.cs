@@ -14,6 +14,8 @@ internal sealed class SnapshotReceiver : IDisposable
     internal const string Name = "received" + DurableFiles.TemporarySuffix;
 
     private readonly PeriodicSyncWriter _file;
+
+    /// <summary>The length of the file that an earlier process left; 0 for a new file.</summary>
     private readonly long _foundBytes;
 
     private SnapshotReceiver(IFile file, SnapshotMetadata metadata, long foundBytes)

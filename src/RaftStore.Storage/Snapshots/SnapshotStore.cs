@@ -17,9 +17,15 @@ public sealed class SnapshotStore
     private readonly string _directory;
     private readonly ClusterId _cluster;
     private readonly DataKeys _keys;
+
+    /// <summary>The complete snapshots, oldest first.</summary>
     private readonly List<SnapshotFile> _snapshots = [];
+
     private readonly HashSet<string> _damaged = [];
+
+    /// <summary>One file name for each open reader. These files must not be deleted.</summary>
     private readonly List<string> _reading = [];
+
     private readonly List<(SnapshotFile Snapshot, IFile File)> _sending = [];
     private SnapshotReceiver? _receiver;
 
@@ -59,11 +65,12 @@ public sealed class SnapshotStore
     )
     {
         SnapshotStore store = new(files, directory, cluster, keys ?? DataKeys.None);
-        foreach (
-            string name in files.DirectoryExists(directory)
-                ? files.ListFiles(directory).Where(SnapshotFormat.IsSnapshotName)
-                : []
-        )
+        if (!files.DirectoryExists(directory))
+        {
+            return store;
+        }
+
+        foreach (string name in files.ListFiles(directory).Where(SnapshotFormat.IsSnapshotName))
         {
             try
             {
@@ -145,10 +152,7 @@ public sealed class SnapshotStore
     public void MarkDamaged(SnapshotFile snapshot)
     {
         _damaged.Add(snapshot.FileName);
-        if (_sending.FindIndex(open => open.Snapshot.FileName == snapshot.FileName) is >= 0 and int position)
-        {
-            CloseSending(position);
-        }
+        CloseIfSending(snapshot.FileName);
     }
 
     /// <summary>
@@ -337,7 +341,8 @@ public sealed class SnapshotStore
         string name = SnapshotFormat.NameOf(metadata.LastIncluded);
         if (_snapshots.Find(existing => existing.FileName == name) is { } same)
         {
-            if (!_damaged.Remove(name) && same.Key == _keys.Current)
+            bool wasDamaged = _damaged.Remove(name);
+            if (!wasDamaged && same.Key == _keys.Current)
             {
                 // Two snapshots with the same last entry have the same content. Keep the existing file, which may be
                 // open for sending.
@@ -346,10 +351,7 @@ public sealed class SnapshotStore
             }
 
             _snapshots.Remove(same);
-            if (_sending.FindIndex(open => open.Snapshot.FileName == name) is >= 0 and int position)
-            {
-                CloseSending(position);
-            }
+            CloseIfSending(name);
         }
 
         if (temporaryName != SnapshotReceiver.Name && _receiver?.IsUsefulAfter(metadata) != true)
@@ -388,7 +390,7 @@ public sealed class SnapshotStore
         {
             throw new DataDirectoryException(
                 path,
-                24,
+                offsetBytes: 24, // The index in the header; see SnapshotFormat.
                 $"the file is the snapshot of entry {reader.Metadata.LastIncluded}, but its name says otherwise: it was renamed. Restore its "
                     + $"old name"
             );
@@ -405,6 +407,15 @@ public sealed class SnapshotStore
                 + $"{_receiver?.Metadata.LastIncluded}"
         );
         return _receiver!;
+    }
+
+    private void CloseIfSending(string name)
+    {
+        int position = _sending.FindIndex(open => open.Snapshot.FileName == name);
+        if (position >= 0)
+        {
+            CloseSending(position);
+        }
     }
 
     private void CloseSending(int position)

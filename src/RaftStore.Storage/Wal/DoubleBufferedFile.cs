@@ -45,6 +45,8 @@ internal sealed class DoubleBufferedFile : IDisposable
     private readonly ClusterId _cluster;
     private readonly byte[] _buffer = new byte[SlotBytes];
     private long _sequence;
+
+    /// <summary>The slot with the newest value: 0 or 1.</summary>
     private int _newest;
 
     private DoubleBufferedFile(IFile file, string path, uint magic, ClusterId cluster)
@@ -70,7 +72,7 @@ internal sealed class DoubleBufferedFile : IDisposable
         byte[] content = new byte[SlotCount * SlotStrideBytes];
         for (int slot = 0; slot < SlotCount; slot++)
         {
-            Encode(content.AsSpan(slot * SlotStrideBytes, SlotBytes), magic, cluster, 1, payload);
+            Encode(content.AsSpan(slot * SlotStrideBytes, SlotBytes), magic, cluster, sequence: 1, payload);
         }
 
         DurableFiles.Replace(files, directory, name, content);
@@ -164,6 +166,8 @@ internal sealed class DoubleBufferedFile : IDisposable
     private byte[] ReadSlot(int slot)
     {
         byte[] bytes = new byte[SlotBytes];
+
+        // After a short read, the rest stays zero, and the checksum decides.
         _ = _file.Read((long)slot * SlotStrideBytes, bytes);
         return bytes;
     }
@@ -201,12 +205,15 @@ internal sealed class DoubleBufferedFile : IDisposable
         }
 
         long sequence = BinaryPrimitives.ReadInt64LittleEndian(slot[24..]);
-        return sequence is > 0 and <= MaxCount
-            ? sequence
-            : throw new DataDirectoryException(
+        if (sequence is <= 0 or > MaxCount)
+        {
+            throw new DataDirectoryException(
                 Path,
                 offsetBytes,
                 $"its checksum is correct, but it claims {sequence} writes, more than any disk can take. {WalDirectory.Advice}"
             );
+        }
+
+        return sequence;
     }
 }

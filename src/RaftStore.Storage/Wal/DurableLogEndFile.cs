@@ -30,7 +30,12 @@ internal sealed class DurableLogEndFile : IDisposable
     internal const string Name = "durable";
 
     /// <summary>The durable end of a new, empty log.</summary>
-    internal static readonly DurableLogEnd Beginning = new(new LogPosition(1, 0), 0, 0, 0);
+    internal static readonly DurableLogEnd Beginning = new(
+        new LogPosition(Segment: 1, OffsetBytes: 0),
+        Chain: 0,
+        LastIndex: 0,
+        Epoch: 0
+    );
 
     /// <summary>
     /// The maximum epoch (the number of times the log has been opened). A node that restarted every second for a

@@ -13,6 +13,8 @@ internal sealed class LogMetadata(EntryId before, long markStepBytes)
 {
     private readonly List<(long FirstIndex, long Term)> _terms = [];
     private readonly List<(long LastIndex, long TotalBytes)> _marks = [];
+
+    // Running totals: all bytes ever appended, those that were purged, and those that a snapshot covers.
     private long _totalBytes;
     private long _purgedTotalBytes;
     private long _coveredTotalBytes;
@@ -131,10 +133,10 @@ internal sealed class LogMetadata(EntryId before, long markStepBytes)
 
         Changes++;
         Base = index >= Last.Index ? Last : IdAt(index);
-        int dead = _terms.FindLastIndex(run => run.FirstIndex <= Base.Index + 1);
-        if (dead > 0)
+        int purgedRuns = _terms.FindLastIndex(run => run.FirstIndex <= Base.Index + 1);
+        if (purgedRuns > 0)
         {
-            _terms.RemoveRange(0, dead);
+            _terms.RemoveRange(0, purgedRuns);
         }
 
         if (Base == Last)

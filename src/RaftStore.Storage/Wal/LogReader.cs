@@ -28,8 +28,13 @@ public sealed class LogReader
     private readonly IFileSystem _files;
     private readonly string _directory;
     private readonly DataKeys _keys;
+
+    /// <summary>Where earlier reads stopped, by the last entry that each returned.</summary>
     private readonly Dictionary<EntryId, RecordCursor> _cursors = [];
+
     private volatile SegmentMap _map;
+
+    /// <summary>The value of <see cref="LogMetadata.Changes"/> when the map was built.</summary>
     private long _followedChanges = -1;
 
     internal LogReader(IFileSystem files, string directory, DataKeys keys)
@@ -37,7 +42,7 @@ public sealed class LogReader
         _files = files;
         _keys = keys;
         _directory = directory;
-        _map = new SegmentMap(EntryId.Zero, [], [], 0);
+        _map = new SegmentMap(EntryId.Zero, Terms: [], Segments: [], Epoch: 0);
     }
 
     /// <summary>
@@ -105,6 +110,7 @@ public sealed class LogReader
     /// </summary>
     private readonly record struct RecordCursor(LogPosition Position, uint Chain, uint Epoch);
 
+    /// <summary>One read: collects the batches after the entry <c>last</c>, using one version of the map.</summary>
     private sealed class EntryBatchCollector(LogReader log, SegmentMap map, EntryId last, long upTo, int maxBytes)
     {
         private readonly List<EntryBatch> _batches = [];
@@ -115,12 +121,9 @@ public sealed class LogReader
 
         public LogSlice? Run()
         {
-            int segment;
-            if (log._cursors.Remove(_last, out _cursor) && map.IndexOf(_cursor.Position.Segment) is >= 0 and int known)
-            {
-                segment = known;
-            }
-            else
+            // Resume where an earlier read stopped, if that segment is still in use.
+            int segment = log._cursors.Remove(_last, out _cursor) ? map.IndexOf(_cursor.Position.Segment) : -1;
+            if (segment < 0)
             {
                 segment = map.SegmentAfter(_last.Index);
                 _cursor = default;
@@ -158,21 +161,31 @@ public sealed class LogReader
                 Begin(reader);
             }
 
-            RecordScanResult found;
-            while (
-                (
-                    found = RecordReader.Read(
-                        reader,
-                        _cursor.Position,
-                        _cursor.Chain,
-                        _cursor.Epoch,
-                        map.Epoch,
-                        _last.Index,
-                        out ScannedRecord record
-                    )
-                ) == RecordScanResult.Record
-            )
+            while (true)
             {
+                RecordScanResult found = RecordReader.Read(
+                    reader,
+                    _cursor.Position,
+                    _cursor.Chain,
+                    minEpoch: _cursor.Epoch,
+                    maxEpoch: map.Epoch,
+                    wantedAfter: _last.Index,
+                    out ScannedRecord record
+                );
+                if (found != RecordScanResult.Record)
+                {
+                    if (!isLast)
+                    {
+                        return false;
+                    }
+
+                    throw Damaged(
+                        _cursor.Position,
+                        $"{WalRecoveryTable.RuleFor(found).What}, where entry {_last.Index + 1} should follow"
+                    );
+                }
+
+                // A batch whose term differs from the map's was truncated later, and is skipped.
                 if (record.Batch is EntryBatch batch && map.TermAt(batch.LastIndex) == batch.Term && !TryTake(batch))
                 {
                     return true;
@@ -191,13 +204,6 @@ public sealed class LogReader
                     return true;
                 }
             }
-
-            return isLast
-                ? throw Damaged(
-                    _cursor.Position,
-                    $"{WalRecoveryTable.RuleFor(found).What}, where entry {_last.Index + 1} should follow"
-                )
-                : false;
         }
 
         /// <returns>False if the batch would exceed the size limit, and is left for the next read.</returns>
@@ -212,13 +218,15 @@ public sealed class LogReader
             {
                 // The first requested entry is in the middle of this batch. Batches are never split, so return the
                 // whole batch.
-                _before =
-                    batch.FirstIndex - 1 == map.Base.Index
-                        ? map.Base
-                        : new EntryId(
-                            batch.FirstIndex - 1,
-                            batch.FirstIndex == 1 ? 0 : map.TermAt(batch.FirstIndex - 1)
-                        );
+                long beforeIndex = batch.FirstIndex - 1;
+                if (beforeIndex == map.Base.Index)
+                {
+                    _before = map.Base;
+                }
+                else
+                {
+                    _before = new EntryId(beforeIndex, beforeIndex == 0 ? 0 : map.TermAt(beforeIndex));
+                }
             }
             else
             {

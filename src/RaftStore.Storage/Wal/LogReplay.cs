@@ -7,6 +7,8 @@ internal sealed class LogReplay
 
     // Batches that may still be truncated, or were not delivered.
     private readonly List<(EntryId Last, EntryBatch? Batch)> _entries = [];
+
+    /// <summary>True once delivery has reached the batch that ends in the snapshot's last entry.</summary>
     private bool _hasPassedSnapshot;
 
     /// <summary>Starts with an empty log.</summary>

@@ -28,9 +28,15 @@ public sealed class LogSalvage
     private readonly DataKeys _keys;
     private readonly List<long> _segments;
     private LogReplay _replay;
+
+    /// <summary>The checksum that the next record must be chained to; null until a record has been taken.</summary>
     private uint? _chain;
+
     private uint _epoch;
+
+    /// <summary>The position after the last record or segment header that was taken.</summary>
     private LogPosition _end;
+
     private long _commitIndex;
 
     private LogSalvage(IFileSystem files, string directory, ClusterId cluster, EntryId snapshot, DataKeys keys)
@@ -74,7 +80,7 @@ public sealed class LogSalvage
         });
         DurableLogEnd end = recordedEnd ?? DurableLogEndFile.Beginning;
 
-        // The recovered cluster is a new one, so it needs no vote of the old.
+        // The recovered cluster is a new one, so it can do without a lost term and vote.
         LogSalvage salvage = new(files, directory, cluster, snapshot, keys ?? DataKeys.None);
         RecoveredLog log = salvage.ReadUsable(hardState ?? default, committed);
         long lastIndex = log.Batches.Count > 0 ? log.Batches[^1].LastIndex : log.Base.Index;
@@ -208,7 +214,10 @@ public sealed class LogSalvage
         }
     }
 
-    // A reset to a later entry stands for a snapshot that is not available.
+    /// <summary>
+    /// Replays a record; false if it does not fit the log. A reset beyond the snapshot does not fit, because it refers
+    /// to a snapshot that is not available.
+    /// </summary>
     private bool TryContinue(ScannedRecord record) =>
         record.Header.Kind switch
         {
@@ -217,6 +226,7 @@ public sealed class LogSalvage
             _ => record.EntryId.Index <= _snapshot.Index && _replay.Reset(record.EntryId) is null,
         };
 
+    /// <summary>Restarts the replay at a batch after damage, if the snapshot covers all earlier entries.</summary>
     private bool TryBeginChain(ScannedRecord record)
     {
         long beforeIndex = record.Entries.FirstIndex - 1;

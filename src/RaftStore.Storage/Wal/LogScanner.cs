@@ -90,6 +90,8 @@ internal sealed class LogScanner
     private readonly DataKeys _keys;
     private readonly ReplayBuffer? _replayBuffer;
     private readonly List<long> _sequences;
+
+    /// <summary>True once the scan has reached the recorded durable end, with the recorded checksum.</summary>
     private bool _passedDurableEnd;
 
     private LogScanner(
@@ -140,7 +142,11 @@ internal sealed class LogScanner
         List<(long Sequence, SegmentHeader Header, uint Crc)> started = scanner.FindSegmentsInUse();
         ScannedLog log;
         int scanned = 0;
-        earlier = earlier is { } known && scanner.CanResume(known, started, maxTerm) ? known : null;
+        if (earlier is { } known && !scanner.CanResume(known, started, maxTerm))
+        {
+            earlier = null;
+        }
+
         if (earlier is { } same)
         {
             log = same.Log;
@@ -186,6 +192,8 @@ internal sealed class LogScanner
     private List<(long Sequence, SegmentHeader Header, uint Crc)> FindSegmentsInUse()
     {
         List<(long Sequence, SegmentHeader Header, uint Crc)> run = [];
+
+        // Start at the segment that holds the durable end. Walk backwards from it, and then forwards.
         long anchor = _durable.Position.Segment;
         for (long sequence = anchor; ReadHeader(sequence) is { } found; sequence--)
         {
@@ -298,7 +306,7 @@ internal sealed class LogScanner
         log.Chain = headerCrc;
         log.End = new LogPosition(header.Sequence, SegmentHeader.Bytes);
         log.Epoch = header.Epoch;
-        PassDurableEnd(log);
+        NoteIfAtDurableEnd(log);
         FollowChain(log, reader, next);
     }
 
@@ -314,9 +322,9 @@ internal sealed class LogScanner
     {
         List<LogSegment> segments = earlier.Log.Segments;
         (DurableLogEnd durable, long term) = earlier.Log.ReadBy;
-        bool isBefore =
+        bool isDurableEndCompatible =
             durable.Epoch == _durable.Epoch && (durable == _durable || _durable.Position >= earlier.Log.End);
-        if (segments.Count == 0 || segments.Count > started.Count || term != maxTerm || !isBefore)
+        if (segments.Count == 0 || segments.Count > started.Count || term != maxTerm || !isDurableEndCompatible)
         {
             return false;
         }
@@ -350,32 +358,34 @@ internal sealed class LogScanner
         // The end of the log's durable part needs no second verification if it has not moved since the earlier scan.
         _passedDurableEnd |= log.ReadBy.Durable == _durable;
         log.ReadBy = log.ReadBy with { Durable = _durable };
-        PassDurableEnd(log);
+        NoteIfAtDurableEnd(log);
         FollowChain(log, reader, next);
     }
 
+    /// <summary>Replays the records of a segment, as long as each includes the checksum of the one before.</summary>
+    /// <param name="next">The header of the next segment; null for the last segment.</param>
     private void FollowChain(ScannedLog log, SegmentReader reader, SegmentHeader? next)
     {
-        RecordScanResult found;
-        while (
-            (
-                found = RecordReader.Read(
-                    reader,
-                    log.End,
-                    log.Chain,
-                    log.Epoch,
-                    _durable.Epoch,
-                    _wantedAfter,
-                    out ScannedRecord record
-                )
-            ) == RecordScanResult.Record
-        )
+        while (true)
         {
+            RecordScanResult found = RecordReader.Read(
+                reader,
+                log.End,
+                log.Chain,
+                minEpoch: log.Epoch,
+                maxEpoch: _durable.Epoch,
+                _wantedAfter,
+                out ScannedRecord record
+            );
+            if (found != RecordScanResult.Record)
+            {
+                EndSegment(log, reader, found, next);
+                return;
+            }
+
             Take(log, log.Segments[^1], record);
             log.Epoch = record.Header.Epoch;
         }
-
-        EndSegment(log, reader, found, next);
     }
 
     private void Take(ScannedLog log, LogSegment segment, ScannedRecord record)
@@ -409,7 +419,7 @@ internal sealed class LogScanner
         log.Chain = record.Crc;
         log.End = new LogPosition(log.End.Segment, log.End.OffsetBytes + record.LengthBytes);
         _replayBuffer?.Add(log, record.LengthBytes);
-        PassDurableEnd(log);
+        NoteIfAtDurableEnd(log);
     }
 
     /// <summary>
@@ -424,7 +434,7 @@ internal sealed class LogScanner
             ? TailScanResult.Collect(reader, log.End.OffsetBytes, reader.LengthBytes, _durable.Epoch)
             : default;
         LogPosition proven = next?.ProvenDurable ?? Later(_durable.Position, evidence.ProvenDurable);
-        switch (WalRecoveryTable.Decide(found, log.End < proven))
+        switch (WalRecoveryTable.Decide(found, isBelowDurableEnd: log.End < proven))
         {
             case RecoveryVerdict.End:
             case RecoveryVerdict.TornTail:
@@ -456,7 +466,7 @@ internal sealed class LogScanner
     }
 
     /// <summary>Records whether the scan's position is exactly the end of the log's durable part.</summary>
-    private void PassDurableEnd(ScannedLog log)
+    private void NoteIfAtDurableEnd(ScannedLog log)
     {
         if (log.End == _durable.Position && log.Chain == _durable.Chain)
         {

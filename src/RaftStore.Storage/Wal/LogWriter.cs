@@ -58,24 +58,38 @@ public sealed class LogWriter
     private readonly Func<long> _microseconds;
     private readonly object _gate = new();
     private List<PersistRequest> _queue = [];
+
+    /// <summary>The requests that <see cref="RunOnce"/> has taken from the queue, and is writing.</summary>
     private List<PersistRequest> _taken = [];
+
     private long _queuedBytes;
     private Checkpoint? _checkpoint;
+
+    /// <summary>The index up to which a purge was requested; 0 for none.</summary>
     private long _purgeIndex;
+
+    /// <summary>The purge waits until this request is durable.</summary>
     private PersistToken _purgeAfter;
+
     private long _neededAfter = long.MaxValue;
     private bool _stopped;
-    private int _waiting;
+    private int _waitingThreads;
+
+    /// <summary>On a full disk, the time of the next attempt to create a spare segment.</summary>
     private long _spareNotBefore = long.MinValue;
+
     private long _nextFileCheck = long.MinValue;
     private bool _wantsSpare;
     private bool _isDiskFull;
     private bool _isPreallocating;
     private bool _releasesSpace;
+
+    /// <summary>Set when <see cref="ReleasesSpace"/> becomes true, until the next run releases the space.</summary>
     private bool _mustRelease;
+
     private long _minFreeBytes;
-    private PersistToken _newestToken;
-    private PersistToken _lastToken;
+    private PersistToken _lastQueuedToken;
+    private PersistToken _lastDurableToken;
     private long _reservedBytes;
     private long _logBytes;
 
@@ -158,6 +172,7 @@ public sealed class LogWriter
         set => Volatile.Write(ref _minFreeBytes, value);
     }
 
+    /// <summary>While files are lost, the only work is to check them again.</summary>
     private bool HasWorkLocked =>
         Files?.Loss is null ? _queue.Count > 0 || _checkpoint is not null || HasHousekeepingLocked : IsFileCheckDue;
 
@@ -178,7 +193,7 @@ public sealed class LogWriter
                 $"{_queuedBytes} bytes wait for the log writer, but the limit is {MaxQueuedBytes}"
             );
             _queue.Add(request);
-            _newestToken = request.Token;
+            _lastQueuedToken = request.Token;
             WakeLocked();
         }
     }
@@ -211,7 +226,7 @@ public sealed class LogWriter
         {
             _neededAfter = neededAfter;
             _purgeIndex = Math.Max(_purgeIndex, index);
-            _purgeAfter = _newestToken;
+            _purgeAfter = _lastQueuedToken;
             WakeLocked();
         }
     }
@@ -224,9 +239,9 @@ public sealed class LogWriter
         {
             if (!HasWorkLocked && !_stopped)
             {
-                _waiting++;
+                _waitingThreads++;
                 Monitor.Wait(_gate, timeoutMs);
-                _waiting--;
+                _waitingThreads--;
             }
 
             return HasWorkLocked;
@@ -268,13 +283,15 @@ public sealed class LogWriter
         lock (_gate)
         {
             TakeLocked();
+
+            // A checkpoint must follow all earlier requests, so it waits until none is left in the queue.
             if (_queue.Count == 0)
             {
                 checkpoint = _checkpoint;
                 _checkpoint = null;
             }
 
-            purgeIndex = _lastToken.Value >= _purgeAfter.Value ? _purgeIndex : 0;
+            purgeIndex = _lastDurableToken.Value >= _purgeAfter.Value ? _purgeIndex : 0;
             if (purgeIndex > 0)
             {
                 _purgeIndex = 0;
@@ -317,7 +334,7 @@ public sealed class LogWriter
         bool changed = Publish();
         return wrote || changed
             ? new LogCompletion(
-                _lastToken,
+                _lastDurableToken,
                 ReservedBytes,
                 IsPreallocating,
                 LogBytes,
@@ -348,6 +365,7 @@ public sealed class LogWriter
         return Files?.Loss is null;
     }
 
+    /// <summary>Takes queued requests up to <see cref="MaxSyncBytes"/>. A single larger request is taken too.</summary>
     private void TakeLocked()
     {
         if (_queuedBytes <= MaxSyncBytes)
@@ -378,7 +396,7 @@ public sealed class LogWriter
         }
 
         _log.Sync();
-        _lastToken = _taken[^1].Token;
+        _lastDurableToken = _taken[^1].Token;
         _taken.Clear();
     }
 
@@ -434,7 +452,7 @@ public sealed class LogWriter
 
     private void WakeLocked()
     {
-        if (_waiting > 0)
+        if (_waitingThreads > 0)
         {
             Monitor.Pulse(_gate);
         }

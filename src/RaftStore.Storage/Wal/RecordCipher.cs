@@ -14,7 +14,7 @@ internal sealed class RecordCipher(DataKeys keys) : IDisposable
 {
     internal const int OverheadBytes = sizeof(uint) + Cipher.OverheadBytes;
 
-    /// <summary>The buffer stays only for batches of the usual size.</summary>
+    /// <summary>The limit of the reused buffer. A larger batch gets a buffer of its own.</summary>
     private const int MaxKeptBytes = 2 * EntryBatch.SealBytes;
 
     private Cipher? _cipher;

@@ -48,9 +48,9 @@ internal static class RecordReader
 
         if (!RecordHeader.TryDecode(source, out RecordHeader header, out uint crc))
         {
-            bool isLastProcess =
+            bool isFromLastEpoch =
                 RecordHeader.ClaimsPosition(source, position) && RecordHeader.ClaimedEpoch(source) == maxEpoch;
-            return isLastProcess ? RecordScanResult.DamagedHeader : RecordScanResult.Stale;
+            return isFromLastEpoch ? RecordScanResult.DamagedHeader : RecordScanResult.Stale;
         }
 
         if (header.Position != position || header.Chain != chain || header.Epoch < minEpoch)
@@ -87,7 +87,8 @@ internal static class RecordReader
         bytes is >= EntryBatch.HeaderBytes + EntryBatch.EntryHeaderBytes and <= EntryBatch.MaxLengthBytes;
 
     /// <summary>
-    /// Only the checksum of the ciphertext can show a torn write. A record that passes it was written completely.
+    /// Verifies and decrypts a batch. If the checksum of the ciphertext matches, the record was written completely, so
+    /// a failure to decrypt it is not a torn write.
     /// </summary>
     private static RecordScanResult ReadEncryptedBatch(
         SegmentReader reader,
@@ -136,6 +137,8 @@ internal static class RecordReader
             header.Position.OffsetBytes + RecordHeader.Bytes,
             (int)header.BodyBytes
         );
+
+        // A batch begins with its own CRC, which the header repeats.
         if (body.Length < header.BodyBytes || BinaryPrimitives.ReadUInt32LittleEndian(body) != header.BodyCrc)
         {
             return RecordScanResult.DamagedBody;
@@ -143,6 +146,7 @@ internal static class RecordReader
 
         if (!EntryBatch.TryCopy(body, wantedAfter, out EntryRange entries, out EntryBatch? batch))
         {
+            // If the CRC matches, the batch is intact, but this version cannot decode it.
             return Crc32C.Compute(body[sizeof(uint)..]) == header.BodyCrc
                 ? RecordScanResult.Unknown
                 : RecordScanResult.DamagedBody;
@@ -169,7 +173,7 @@ internal static class RecordReader
             return RecordScanResult.DamagedBody;
         }
 
-        record = new ScannedRecord(header, crc, default, null, RecordHeader.DecodeEntryId(body));
+        record = new ScannedRecord(header, crc, Entries: default, Batch: null, RecordHeader.DecodeEntryId(body));
         return RecordScanResult.Record;
     }
 }

@@ -3,8 +3,8 @@ using RaftStore.Storage.Files;
 namespace RaftStore.Storage.Wal;
 
 /// <summary>
-/// Files that are ready to become segments. Each file is zero-filled or recycled, so writes allocate no space and
-/// change no metadata. Each file already has its final name, so switching to it needs no directory sync.
+/// The spares: files that are ready to become segments. Each file is zero-filled or recycled, so writes allocate no
+/// space and change no metadata. Each file already has its final name, so switching to it needs no directory sync.
 /// </summary>
 /// <param name="nextSequence">The sequence of the next segment.</param>
 internal sealed class SegmentPool(IFileSystem files, string directory, WalOptions options, long nextSequence)
@@ -26,7 +26,10 @@ internal sealed class SegmentPool(IFileSystem files, string directory, WalOption
     private static readonly byte[] Zeros = new byte[ZeroWriteBytes];
 
     private IFile? _building;
+
+    /// <summary>The sequence of the first spare. The other spares follow it without a gap.</summary>
     private long _firstSpare = nextSequence;
+
     private int _spareCount;
 
     /// <summary>True if no spare is ready.</summary>
@@ -174,6 +177,7 @@ internal sealed class SegmentPool(IFileSystem files, string directory, WalOption
     /// <summary>Closes all open files.</summary>
     internal void Close() => EndBuilding();
 
+    /// <summary>Makes a file the next spare, or deletes it if it has the wrong length or the pool is full.</summary>
     private void Keep(long sequence, long fileBytes)
     {
         string path = WalDirectory.SegmentPath(directory, sequence);

@@ -22,9 +22,14 @@ internal sealed class SegmentWriter
     private byte[] _buffer = [];
     private IFile? _file;
     private long _fileBytes;
+
+    /// <summary>The file offset of the buffer's first byte.</summary>
     private long _bufferStart;
+
+    /// <summary>The file offset up to which this writer has written records or zeros.</summary>
     private long _paddedBytes;
-    private int _count;
+
+    private int _bufferedBytes;
 
     /// <param name="segmentBytes">The size of a segment; the buffer never grows beyond this size.</param>
     internal SegmentWriter(long segmentBytes) => _maxBufferBytes = (int)Math.Min(MaxBufferBytes, segmentBytes);
@@ -47,27 +52,29 @@ internal sealed class SegmentWriter
         _bufferStart = endBytes;
         _paddedBytes = 0;
         EndBytes = endBytes;
-        _count = 0;
+        _bufferedBytes = 0;
     }
 
     /// <summary>Reserves space for a header, which must be filled in before the next call.</summary>
     internal Span<byte> Reserve(int count)
     {
-        if (_count + count > _maxBufferBytes)
+        if (_bufferedBytes + count > _maxBufferBytes)
         {
             Flush();
         }
 
-        if (_count + count + PageBytes > _buffer.Length)
+        // Keep one page free for the zeros that Flush adds.
+        if (_bufferedBytes + count + PageBytes > _buffer.Length)
         {
             Array.Resize(
                 ref _buffer,
-                PageBytes + Math.Min(_maxBufferBytes, (int)BitOperations.RoundUpToPowerOf2((uint)(_count + count)))
+                PageBytes
+                    + Math.Min(_maxBufferBytes, (int)BitOperations.RoundUpToPowerOf2((uint)(_bufferedBytes + count)))
             );
         }
 
-        Span<byte> space = _buffer.AsSpan(_count, count);
-        _count += count;
+        Span<byte> space = _buffer.AsSpan(_bufferedBytes, count);
+        _bufferedBytes += count;
         EndBytes += count;
         IsDirty = true;
         return space;
@@ -76,7 +83,7 @@ internal sealed class SegmentWriter
     /// <summary>Appends a body, and zeros to align the next record.</summary>
     internal void AppendBody(ReadOnlySpan<byte> body)
     {
-        if (body.Length > _maxBufferBytes - _count)
+        if (body.Length > _maxBufferBytes - _bufferedBytes)
         {
             Flush();
         }
@@ -92,6 +99,7 @@ internal sealed class SegmentWriter
             body.CopyTo(Reserve(body.Length));
         }
 
+        // For a power of two n, -x & (n - 1) is the distance from x up to a multiple of n.
         int padding = (int)(-EndBytes & (RecordHeader.Alignment - 1));
         Reserve(padding).Clear();
     }
@@ -120,13 +128,14 @@ internal sealed class SegmentWriter
     /// </summary>
     private void Flush()
     {
-        long end = _bufferStart + _count;
-        int padding =
-            _count > 0 && end > _paddedBytes ? (int)Math.Clamp(_fileBytes - end, 0, -end & (PageBytes - 1)) : 0;
-        _buffer.AsSpan(_count, padding).Clear();
-        _file!.Write(_bufferStart, _buffer.AsSpan(0, _count + padding));
+        long end = _bufferStart + _bufferedBytes;
+        long bytesToPageEnd = -end & (PageBytes - 1);
+        bool reachesNewPage = _bufferedBytes > 0 && end > _paddedBytes;
+        int padding = reachesNewPage ? (int)Math.Clamp(_fileBytes - end, 0, bytesToPageEnd) : 0;
+        _buffer.AsSpan(_bufferedBytes, padding).Clear();
+        _file!.Write(_bufferStart, _buffer.AsSpan(0, _bufferedBytes + padding));
         _paddedBytes = Math.Max(_paddedBytes, end + padding);
         _bufferStart = end;
-        _count = 0;
+        _bufferedBytes = 0;
     }
 }

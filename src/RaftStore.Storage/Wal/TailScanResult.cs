@@ -41,8 +41,7 @@ internal readonly record struct TailScanResult(LogPosition ProvenDurable, long T
             {
                 ReadOnlySpan<byte> candidate = window.Slice(position, RecordHeader.Bytes);
                 if (
-                    BinaryPrimitives.ReadInt64LittleEndian(candidate[8..]) == reader.Sequence
-                    && BinaryPrimitives.ReadInt64LittleEndian(candidate[16..]) == offset + position
+                    RecordHeader.ClaimsPosition(candidate, new LogPosition(reader.Sequence, offset + position))
                     && RecordHeader.TryDecode(candidate, out RecordHeader header, out _)
                 )
                 {

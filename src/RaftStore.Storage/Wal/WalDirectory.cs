@@ -69,7 +69,7 @@ internal static class WalDirectory
         {
             throw Damage(
                 directory,
-                -1,
+                offsetBytes: -1,
                 $"the log is missing, or its file {HardStateFile.Name} or {DurableLogEndFile.Name}"
             );
         }
@@ -86,7 +86,7 @@ internal static class WalDirectory
         {
             throw new DataDirectoryException(
                 SegmentPath(directory, first),
-                -1,
+                offsetBytes: -1,
                 "this directory holds a segment, but no log was started here. Move the segment away"
             );
         }
@@ -119,7 +119,7 @@ internal static class WalDirectory
         {
             throw new DataDirectoryException(
                 hardState,
-                -1,
+                offsetBytes: -1,
                 $"the file is missing, and with it this node's term and vote. {Advice}"
             );
         }
@@ -128,7 +128,7 @@ internal static class WalDirectory
         {
             throw new DataDirectoryException(
                 durable,
-                -1,
+                offsetBytes: -1,
                 $"the file is missing. Without it, lost entries look like entries that were never written. {Advice}"
             );
         }
@@ -140,7 +140,7 @@ internal static class WalDirectory
             {
                 throw new DataDirectoryException(
                     durable,
-                    -1,
+                    offsetBytes: -1,
                     $"the log is missing, although the node has reached term {existing.Value.Term}. {Advice}"
                 );
             }

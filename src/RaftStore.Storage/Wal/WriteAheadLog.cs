@@ -10,10 +10,13 @@ namespace RaftStore.Storage.Wal;
 /// </summary>
 /// <remarks>
 /// The log is strictly append-only. Even a truncation is written as a new record, so durable data is never overwritten.
+/// Records go into preallocated files called segments. A <i>spare</i> is a file that is ready to be the next segment.
 /// <c>FORMAT.md</c> describes the files, and the recovery from every possible crash.
 /// </remarks>
 public sealed class WriteAheadLog : IDisposable
 {
+    private const int MinSegmentBytes = 64 << 10;
+
     private readonly IFileSystem _files;
     private readonly string _directory;
     private readonly ClusterId _cluster;
@@ -25,8 +28,13 @@ public sealed class WriteAheadLog : IDisposable
     private readonly RecordCipher _cipher;
     private readonly List<LogSegment> _segments;
     private readonly LogMetadata _extent;
+
+    /// <summary>How many times the log has been opened, including this time. Every record carries it.</summary>
     private readonly uint _epoch;
+
+    /// <summary>The checksum of the last record or segment header. The next record includes it.</summary>
     private uint _chain;
+
     private LogPosition _durableEnd;
     private CheckpointFile? _checkpoint;
     private Exception? _failure;
@@ -80,7 +88,7 @@ public sealed class WriteAheadLog : IDisposable
     )
     {
         Invariant.Check(
-            options.SegmentBytes >= 64 << 10 && System.Numerics.BitOperations.IsPow2(options.SegmentBytes),
+            options.SegmentBytes >= MinSegmentBytes && System.Numerics.BitOperations.IsPow2(options.SegmentBytes),
             $"a segment cannot have {options.SegmentBytes} bytes"
         );
         WalDirectory.InitializeIfEmpty(files, directory, cluster);
@@ -194,6 +202,7 @@ public sealed class WriteAheadLog : IDisposable
     /// <summary>
     /// True if the spare segment is behind schedule and must be written even though the log is busy. Writing the spare
     /// segment should start when the current segment is a quarter full, and finish when it is three quarters full.
+    /// So the spare must grow twice as fast as the log.
     /// </summary>
     internal bool IsSpareLate => WantsSpare && _pool.BuiltBytes < 2 * (_writer.EndBytes - (_options.SegmentBytes / 4));
 
@@ -285,14 +294,12 @@ public sealed class WriteAheadLog : IDisposable
         Invariant.Check(!_writer.IsDirty, $"the log cannot be purged up to {index} between an append and its sync");
         _extent.Cover(index);
         neededAfter = Math.Max(neededAfter, LastIndexOfOldKeys ?? 0);
-        index = Math.Min(
-            index,
-            Math.Max(
-                neededAfter,
-                _extent.IndexBefore(_options.RetainedBytes(_files.FreeBytes(_directory) + _extent.HeldBytes))
-            )
-        );
+        long maxRetainedBytes = _options.RetainedBytes(_files.FreeBytes(_directory) + _extent.HeldBytes);
+        long keptAfter = Math.Max(neededAfter, _extent.IndexBefore(maxRetainedBytes));
+        index = Math.Min(index, keptAfter);
         _extent.Purge(index);
+
+        // Count the segments to recycle. The last one is being written, so it always stays.
         int count = 0;
         while (count < _segments.Count - 1 && _segments[count].LastIndex <= index)
         {
@@ -376,14 +383,19 @@ public sealed class WriteAheadLog : IDisposable
     internal static bool ContinuesFrom(EntryId snapshot, ScannedLog scanned, string directory)
     {
         bool continuesFromSnapshot = scanned.Replay.ContinuesFrom(snapshot, out string? error);
-        return error is null
-            ? continuesFromSnapshot
-            : throw WalDirectory.Damage(WalDirectory.SegmentPath(directory, scanned.GapSequence), 0, error);
+        if (error is not null)
+        {
+            throw WalDirectory.Damage(WalDirectory.SegmentPath(directory, scanned.GapSequence), offsetBytes: 0, error);
+        }
+
+        return continuesFromSnapshot;
     }
 
+    /// <summary>Buffers the replay in pieces of 1/64 of a segment; null without a sink.</summary>
     private static ReplayBuffer? BufferFor(EntryId snapshot, ReplaySink? sink, WalOptions options) =>
         sink is null ? null : new ReplayBuffer(snapshot, sink, pieceBytes: options.SegmentBytes >> 6);
 
+    /// <summary>The precision of <see cref="LengthBytes"/>: 1/1024 of a segment.</summary>
     private static long LengthStepBytes(WalOptions options) => options.SegmentBytes >> 10;
 
     /// <summary>
@@ -532,6 +544,8 @@ public sealed class WriteAheadLog : IDisposable
     private RecordHeader NextHeader(RecordKind kind, int bodyBytes, long commitIndex)
     {
         long recordBytes = RecordHeader.RecordBytes((uint)bodyBytes);
+
+        // A record that does not fit begins a new segment. An empty segment takes any record, and grows.
         if (
             !_writer.HasFile
             || (_writer.EndBytes + recordBytes > _segments[^1].FileBytes && _writer.EndBytes > SegmentHeader.Bytes)
@@ -598,7 +612,7 @@ public sealed class WriteAheadLog : IDisposable
             throw new StorageIoException(
                 "the log was used after a failure",
                 _directory,
-                -1,
+                offsetBytes: -1,
                 first.Errno,
                 $"the log failed earlier and stays closed: {first.Message}",
                 first

@@ -6,8 +6,8 @@ using System.Net.Sockets;
 namespace RaftStore.Testing.Network;
 
 /// <summary>
-/// Carries the data of a relay's connections, and loses none. While the link is cut, it holds everything back.
-/// Thread-safe.
+/// A simulated network link for the connections of a <see cref="TcpRelay"/>. It can be delayed, limited to a rate
+/// (paced), or cut. It loses no data: while the link is cut, it holds everything back. Thread-safe.
 /// </summary>
 internal sealed class RelayLink
 {
@@ -20,7 +20,10 @@ internal sealed class RelayLink
 
     private readonly Lock _lock = new();
     private readonly Stopwatch _clock = Stopwatch.StartNew();
+
+    /// <summary>Completes when the current cut ends; null while the link is not cut.</summary>
     private TaskCompletionSource? _restored;
+
     private TimeSpan _busyUntil; // under _lock
     private long _pacedBytes;
 
@@ -43,6 +46,7 @@ internal sealed class RelayLink
 
     public bool IsCut => Volatile.Read(ref _restored) is not null;
 
+    /// <summary>True if the exception only means that a connection has ended.</summary>
     public static bool IsEnd(Exception exception) =>
         exception is SocketException or OperationCanceledException or ObjectDisposedException;
 
@@ -69,7 +73,7 @@ internal sealed class RelayLink
         }
     }
 
-    /// <summary>Copies both ways, until one side has closed and the other may learn of it.</summary>
+    /// <summary>Copies both ways until one side closes. A cut link also holds back the close.</summary>
     public async Task CarryAsync(Socket client, Socket server, CancellationToken cancellationToken)
     {
         if (Delay > TimeSpan.Zero)

@@ -50,11 +50,19 @@ internal sealed class TcpRelay : IDisposable
         try
         {
             await link.ConnectAsync(far, target, cancellationToken).ConfigureAwait(false);
+
+            // The caller gets "near". A temporary listener gives it a peer, whose data is relayed to "far".
             using Socket pair = NewSocket();
             pair.Bind(new IPEndPoint(IPAddress.Loopback, 0));
             pair.Listen();
             await near.ConnectAsync(pair.LocalEndPoint!, cancellationToken).ConfigureAwait(false);
-            _ = ForwardAsync(await pair.AcceptAsync(cancellationToken).ConfigureAwait(false), far, null, link, closed);
+            _ = ForwardAsync(
+                await pair.AcceptAsync(cancellationToken).ConfigureAwait(false),
+                far,
+                target: null,
+                link,
+                closed
+            );
             return new NetworkStream(near, ownsSocket: true);
         }
         catch

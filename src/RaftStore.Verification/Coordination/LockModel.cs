@@ -17,8 +17,8 @@ public static class LockModel
         Lifetime[] byToken = [.. holds.OrderByDescending(TokenOf)];
         Dictionary<long, RuleViolation> lateWrites = FindLateWrites(byToken.SelectMany(AppliedWrites));
 
-        // Among the grants with a higher fencing token than the current holder's, next is the one with the lowest
-        // token, and first is the one that was acknowledged earliest.
+        // The loop runs from the highest token down. Of the grants seen so far, "next" has the lowest token, and
+        // "first" was acknowledged earliest.
         CoordinationCall? next = null;
         CoordinationCall? first = null;
         foreach (Lifetime hold in byToken)
@@ -65,6 +65,9 @@ public static class LockModel
         return late;
     }
 
+    /// <summary>
+    /// Checks an acquisition against two later grants: the one with the next token, and the earliest one.
+    /// </summary>
     private static RuleViolation? Compare(Lifetime hold, CoordinationCall next, CoordinationCall first)
     {
         string subject = SubjectOf(TokenOf(hold));

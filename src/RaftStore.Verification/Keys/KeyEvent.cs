@@ -68,8 +68,10 @@ internal sealed record KeyEvent
     /// <summary>The highest revision in any response that arrived before this operation was sent.</summary>
     public RevisionLowerBound Floor { get; init; } = RevisionLowerBound.None;
 
+    /// <summary>When the request was sent.</summary>
     public required long From { get; init; }
 
+    /// <summary>When the response arrived; the maximum if the outcome is unknown.</summary>
     public long To { get; init; } = long.MaxValue;
 
     /// <summary>True if the operation certainly took effect; false if its outcome is unknown.</summary>

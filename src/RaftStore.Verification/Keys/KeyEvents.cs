@@ -26,7 +26,7 @@ internal static class KeyEvents
         };
         if (operation.Outcome == OperationOutcome.Unknown)
         {
-            return Conditioned(
+            return WithCondition(
                 blank with
                 {
                     Effect = EffectOf(operation),
@@ -44,7 +44,9 @@ internal static class KeyEvents
 
         if (operation.Changed)
         {
-            KeyEvent done = Conditioned(blank with { Effect = EffectOf(operation), Written = WrittenBy(operation) });
+            KeyEvent done = WithCondition(blank with { Effect = EffectOf(operation), Written = WrittenBy(operation) });
+
+            // A deletion that changed the store proves that the key existed.
             return operation.Kind == OperationKind.Delete && done.Requirement == RequiredKeyState.Any
                 ? done with
                 {
@@ -119,7 +121,7 @@ internal static class KeyEvents
         };
     }
 
-    private static KeyEvent Conditioned(KeyEvent blank) =>
+    private static KeyEvent WithCondition(KeyEvent blank) =>
         blank.Source.Condition switch
         {
             { IsAbsent: true } => blank with { Requirement = RequiredKeyState.Absent },
@@ -136,6 +138,8 @@ internal static class KeyEvents
     private static KeyEvent? Failed(KeyEvent blank, Operation operation, out string? contradiction)
     {
         Precondition condition = operation.Condition;
+
+        // The key's revision in the response: 0 if the key is absent, and -1 if the response does not say.
         long current = operation.ModRevision;
         contradiction = null;
         if (condition.IsNone)

@@ -14,11 +14,20 @@ namespace RaftStore.Verification.Keys;
 /// </remarks>
 internal sealed class KeyObservations
 {
+    /// <summary>For each value, the put that wrote it or may have written it.</summary>
     private readonly Dictionary<string, KeyEvent> _writers = [];
+
+    /// <summary>The puts that certainly had no effect, by value.</summary>
     private readonly Dictionary<string, Operation> _refused = [];
+
+    /// <summary>For each value, its revision, and the operation whose response showed that revision.</summary>
     private readonly Dictionary<string, (long Revision, Operation By)> _revisions = [];
+
     private readonly Dictionary<long, string> _values = [];
+
+    /// <summary>For each value, the operation with the earliest response that showed it.</summary>
     private readonly Dictionary<string, Operation> _firstSeen = [];
+
     private KnownWrite[]? _known;
 
     public KeyObservations(string key) => Key = key;
@@ -42,8 +51,7 @@ internal sealed class KeyObservations
     /// key's state at any revision can be looked up without a search.
     /// </summary>
     public bool IsSettled =>
-        Events.TrueForAll(HasKnownPlace)
-        && !(Events.Exists(entry => !entry.IsCertain && !HasSeen(entry.Written!)) && Events.Exists(MayNeedUnseenWrite));
+        Events.TrueForAll(HasKnownPlace) && !(Events.Exists(IsUnseenWrite) && Events.Exists(MayNeedUnseenWrite));
 
     /// <summary>Collects what follows directly from a key's events, without searching for a linearization.</summary>
     public static KeyObservations Of(string key, IEnumerable<KeyEvent> events)
@@ -223,19 +231,31 @@ internal sealed class KeyObservations
     /// </summary>
     public void Contradict(HistoryContradiction contradiction) => Contradiction ??= contradiction;
 
-    private bool HasKnownPlace(KeyEvent entry) =>
-        entry.Effect == KeyWriteEffect.None
-        || (
-            entry.IsCertain
-                ? RevisionOf(entry) >= 0
-                : entry.Effect == KeyWriteEffect.Write && (!HasSeen(entry.Written!) || RevisionOf(entry) >= 0)
-        );
+    /// <summary>False if the event may have changed the key at an unknown revision. An unseen put is exempt.</summary>
+    private bool HasKnownPlace(KeyEvent entry)
+    {
+        if (entry.Effect == KeyWriteEffect.None)
+        {
+            return true;
+        }
+
+        if (entry.IsCertain)
+        {
+            return RevisionOf(entry) >= 0;
+        }
+
+        return entry.Effect == KeyWriteEffect.Write && (!HasSeen(entry.Written!) || RevisionOf(entry) >= 0);
+    }
+
+    /// <summary>True for a put with an unknown outcome whose value no client saw.</summary>
+    private bool IsUnseenWrite(KeyEvent entry) => !entry.IsCertain && !HasSeen(entry.Written!);
 
     /// <summary>True if the event may depend on a write whose value no client saw.</summary>
     private bool MayNeedUnseenWrite(KeyEvent entry) =>
         entry.Requirement is RequiredKeyState.Present or RequiredKeyState.NotRevision
         || (entry.Requirement == RequiredKeyState.Revision && ValueOf(entry.SeenRevision) is null);
 
+    /// <summary>Records a value's revision. A value has only one revision, and a revision only one value.</summary>
     private void Learn(string value, long revision, Operation by)
     {
         if (!_revisions.TryAdd(value, (revision, by)) && _revisions[value].Revision != revision)

@@ -19,13 +19,13 @@ internal static class OperationFormatter
                 return shown.Append('…').ToString();
             }
 
-            bool acts =
+            bool needsEscape =
                 Rune.GetUnicodeCategory(rune)
                 is UnicodeCategory.Control
                     or UnicodeCategory.Format
                     or UnicodeCategory.LineSeparator
                     or UnicodeCategory.ParagraphSeparator;
-            shown.Append(acts ? $"\\u{{{rune.Value:x}}}" : rune.ToString());
+            shown.Append(needsEscape ? $"\\u{{{rune.Value:x}}}" : rune.ToString());
         }
 
         return shown.ToString();

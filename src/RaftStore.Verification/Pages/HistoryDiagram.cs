@@ -5,8 +5,8 @@ using RaftStore.Verification.Operations;
 namespace RaftStore.Verification.Pages;
 
 /// <summary>
-/// Draws the operations of a violation, with one lane per client. Concurrent operations on the same key are drawn too,
-/// for context.
+/// Draws the operations of a violation (its piece) as SVG, with one lane per client. Concurrent operations on the same
+/// key are drawn too, for context.
 /// </summary>
 internal sealed class HistoryDiagram
 {
@@ -19,11 +19,18 @@ internal sealed class HistoryDiagram
     /// <summary>Maximum number of a violation's operations in the drawing.</summary>
     private const int MaxPiece = 240;
 
+    // All lengths are in pixels. The small numbers in the methods are margins and text offsets.
     private const double Left = 92;
     private const double Width = 1000;
     private const double RowHeight = 25;
     private const double BarHeight = 19;
     private const double Top = 30;
+    private const double MinBarWidth = 5;
+    private const double MinMarkDistance = 130;
+    private const double CharacterWidth = 6.6;
+
+    /// <summary>The middle of a cut in the time axis lies this far before the next period.</summary>
+    private const double HalfCutWidth = 23;
 
     private readonly List<OperationBar> _bars = [];
     private readonly SortedDictionary<int, (double Y, int Rows)> _lanes = [];
@@ -37,33 +44,22 @@ internal sealed class HistoryDiagram
         _unitsPerSecond = unitsPerSecond;
         _key = violation.Key;
         Operation[] piece = [.. violation.Piece.Take(MaxPiece)];
-        long lastEnd = piece.Max(operation =>
-            operation.Outcome == OperationOutcome.Unknown ? operation.InvokedAt : operation.CompletedAt
-        );
+        long lastEnd = piece.Max(KnownEnd);
+        _time = new TimeAxis(piece.Select(operation => (operation.InvokedAt, KnownEnd(operation))), Left, Width);
+
+        // The bar of an operation with an unknown outcome runs to the end of the violation.
         long End(Operation operation) =>
             operation.Outcome == OperationOutcome.Unknown
                 ? Math.Max(lastEnd, operation.InvokedAt)
                 : operation.CompletedAt;
-        _time = new TimeAxis(
-            piece.Select(operation =>
-                (
-                    operation.InvokedAt,
-                    operation.Outcome == OperationOutcome.Unknown ? operation.InvokedAt : End(operation)
-                )
-            ),
-            Left,
-            Width
-        );
+
         HashSet<Operation> pieceSet = new(piece, ReferenceEqualityComparer.Instance);
         IEnumerable<Operation> others = history
             .Where(operation =>
                 operation.Covers(violation.Key)
                 && !pieceSet.Contains(operation)
                 && operation.Outcome != OperationOutcome.NotApplied
-                && _time.Shows(
-                    operation.InvokedAt,
-                    operation.Outcome == OperationOutcome.Unknown ? operation.InvokedAt : End(operation)
-                )
+                && _time.Shows(operation.InvokedAt, KnownEnd(operation))
             )
             .OrderBy(operation => piece.Min(one => Math.Abs(one.InvokedAt - operation.InvokedAt)))
             .Take(MaxOthers);
@@ -77,7 +73,7 @@ internal sealed class HistoryDiagram
         _bars.AddRange(
             others.Select(operation => new OperationBar(
                 operation,
-                0,
+                number: 0,
                 _time.X(operation.InvokedAt),
                 _time.X(End(operation))
             ))
@@ -89,7 +85,12 @@ internal sealed class HistoryDiagram
     public static string Svg(Violation violation, IReadOnlyList<Operation> history, long unitsPerSecond) =>
         new HistoryDiagram(violation, history, unitsPerSecond).Draw();
 
+    /// <summary>When an operation completed or, if its outcome is unknown, when it was sent.</summary>
+    private static long KnownEnd(Operation operation) =>
+        operation.Outcome == OperationOutcome.Unknown ? operation.InvokedAt : operation.CompletedAt;
+
     /// <summary>Gives each client a lane, with one row for each of the client's concurrent operations.</summary>
+    /// <returns>The height of the drawing.</returns>
     private double LayOut()
     {
         double y = Top;
@@ -149,7 +150,7 @@ internal sealed class HistoryDiagram
         for (int i = 0; i < _time.Periods.Count; i++)
         {
             (long from, long to, double x, double width) = _time.Periods[i];
-            int marks = Math.Max(1, (int)(width / 130));
+            int marks = Math.Max(1, (int)(width / MinMarkDistance));
             for (int mark = 0; mark <= marks; mark++)
             {
                 double at = x + (width * mark / marks);
@@ -169,9 +170,10 @@ internal sealed class HistoryDiagram
 
             if (i > 0)
             {
+                double cutX = x - HalfCutWidth;
                 svg.Append(
                     CultureInfo.InvariantCulture,
-                    $"<line class=\"cut\" x1=\"{Html.Number(x - 23)}\" x2=\"{Html.Number(x - 23)}\" y1=\"4\" y2=\"{Html.Number(_height)}\"/>"
+                    $"<line class=\"cut\" x1=\"{Html.Number(cutX)}\" x2=\"{Html.Number(cutX)}\" y1=\"4\" y2=\"{Html.Number(_height)}\"/>"
                 );
             }
         }
@@ -193,7 +195,7 @@ internal sealed class HistoryDiagram
             OperationOutcome.NotApplied => "dropped",
             _ => operation.IsWrite && !operation.Changed ? "refused" : "ok",
         };
-        double width = Math.Max(5, bar.Right - bar.X);
+        double width = Math.Max(MinBarWidth, bar.Right - bar.X);
         string tip =
             bar.Number > 0
                 ? $"{bar.Number}. {OperationFormatter.Describe(operation, _unitsPerSecond, _key)}"
@@ -204,15 +206,18 @@ internal sealed class HistoryDiagram
                 + $"y=\"{Html.Number(bar.Y)}\" width=\"{Html.Number(width)}\" height=\"{BarHeight}\" rx=\"4\"/>"
         );
         string text = bar.Number > 0 ? $"{bar.Number}  {Caption(operation)}" : Caption(operation);
-        int fits = (int)((width - 8) / 6.6);
-        if (bar.Number > 0 || fits >= text.Length)
+        int maxCharacters = (int)((width - 8) / CharacterWidth);
+        if (bar.Number > 0 || maxCharacters >= text.Length)
         {
-            if (fits < text.Length)
+            if (maxCharacters < text.Length)
             {
-                text = fits >= 4 ? text[..(fits - 1)] + "…" : bar.Number.ToString(CultureInfo.InvariantCulture);
+                text =
+                    maxCharacters >= 4
+                        ? text[..(maxCharacters - 1)] + "…"
+                        : bar.Number.ToString(CultureInfo.InvariantCulture);
             }
 
-            bool isInside = fits >= text.Length;
+            bool isInside = maxCharacters >= text.Length;
             string insideClass = bar.Number > 0 ? "in" : "beside";
             svg.Append(
                 CultureInfo.InvariantCulture,
@@ -250,7 +255,7 @@ internal sealed class HistoryDiagram
 
         public double X { get; } = x;
 
-        public double Right { get; } = Math.Max(right, x + 5);
+        public double Right { get; } = Math.Max(right, x + MinBarWidth);
 
         public double Y { get; set; }
     }

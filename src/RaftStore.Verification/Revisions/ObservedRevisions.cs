@@ -14,6 +14,8 @@ namespace RaftStore.Verification.Revisions;
 /// </remarks>
 internal sealed class ObservedRevisions
 {
+    // Parallel arrays, ordered by response time.
+    // _highest[i] is the index of the highest revision among responses 0 to i.
     private readonly Operation[] _completed;
     private readonly long[] _times;
     private readonly int[] _highest;
@@ -37,10 +39,11 @@ internal sealed class ObservedRevisions
     }
 
     /// <summary>The highest revision in any response before a given time.</summary>
-    public RevisionLowerBound Before(long time) =>
-        IndexBefore(time) is int index && index >= 0
-            ? new RevisionLowerBound(_revisions[index], _completed[index])
-            : RevisionLowerBound.None;
+    public RevisionLowerBound Before(long time)
+    {
+        int index = IndexBefore(time);
+        return index >= 0 ? new RevisionLowerBound(_revisions[index], _completed[index]) : RevisionLowerBound.None;
+    }
 
     /// <summary>
     /// Finds impossible revisions and stale responses. A response is stale if a client had seen a higher revision
@@ -52,14 +55,12 @@ internal sealed class ObservedRevisions
         {
             int index = operation.Revision < 0 ? -1 : IndexBefore(operation.InvokedAt);
             long before = index < 0 ? -1 : _revisions[index];
-            if (
-                operation.IsWrite && operation.Changed
-                    ? before >= 0 && operation.Revision <= before
-                    : operation.Revision < before
-            )
+            bool createdRevision = operation.IsWrite && operation.Changed;
+            bool isStale = createdRevision ? before >= 0 && operation.Revision <= before : operation.Revision < before;
+            if (isStale)
             {
                 yield return new HistoryContradiction(
-                    operation.IsWrite && operation.Changed
+                    createdRevision
                         ? $"a write got revision {operation.Revision}, although revision {before} had been returned before it began"
                         : $"a response was at revision {operation.Revision}, although revision {before} had been returned before the request was sent",
                     _completed[index],
@@ -88,6 +89,7 @@ internal sealed class ObservedRevisions
         return told;
     }
 
+    /// <summary>Says how the revisions within one response contradict each other; null if they do not.</summary>
     private static string? ImpossibleRevision(Operation operation)
     {
         if (operation.AtRevision > operation.Revision)
@@ -103,6 +105,7 @@ internal sealed class ObservedRevisions
         return shown > at ? $"a response at revision {at} shows something written later, at revision {shown}" : null;
     }
 
+    /// <summary>The index of the highest revision among the responses before a time; -1 if there is none.</summary>
     private int IndexBefore(long time)
     {
         int low = 0;

@@ -37,7 +37,7 @@ internal sealed class RangeChecker
         {
             foreach (string key in KeysOf(range))
             {
-                if (KeyEvents.OfRange(range, null, _revisions.Before(range.InvokedAt)) is { } entry)
+                if (KeyEvents.OfRange(range, item: null, _revisions.Before(range.InvokedAt)) is { } entry)
                 {
                     _facts[key].Add(entry);
                 }
@@ -84,6 +84,7 @@ internal sealed class RangeChecker
     /// </summary>
     public void Check()
     {
+        // A key is settled if its state is known at every revision.
         HashSet<string> settled = [.. _facts.Values.Where(facts => facts.IsSettled).Select(facts => facts.Key)];
         foreach (
             Operation range in _ranges.Where(range =>
@@ -137,6 +138,9 @@ internal sealed class RangeChecker
         }
     }
 
+    /// <summary>
+    /// Records a disagreement if a read at a revision does not show the key's newest write up to that revision.
+    /// </summary>
     private static void Compare(KeyObservations facts, Operation read, string? value, long revision)
     {
         KnownWrite? newest = facts.NewestUpTo(revision);

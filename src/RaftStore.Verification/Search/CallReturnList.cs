@@ -7,6 +7,8 @@ namespace RaftStore.Verification.Search;
 /// </summary>
 internal sealed class CallReturnList
 {
+    // A circular, doubly linked list. Node i is the start of operation i, and node _count + i is its end.
+    // Node 2 * _count is the list's head.
     private readonly int[] _next;
     private readonly int[] _previous;
     private readonly int _count;
@@ -40,7 +42,7 @@ internal sealed class CallReturnList
     }
 
     /// <summary>The remaining operation that starts first; -1 if all are linearized.</summary>
-    public int First => _next[2 * _count] is int node && node < _count ? node : -1;
+    public int First => After(2 * _count);
 
     /// <summary>The next operation that may be linearized, after the given candidate.</summary>
     /// <returns>The next candidate, or -1 if it starts only after another remaining operation has ended.</returns>

@@ -2,6 +2,7 @@ using RaftStore.Verification.Keys;
 
 namespace RaftStore.Verification.Search;
 
+/// <summary>Whether the search found a valid order, proved that there is none, or reached a limit first.</summary>
 internal enum SearchOutcome
 {
     Found,
@@ -15,15 +16,25 @@ internal enum SearchOutcome
 /// runs once.
 /// </summary>
 /// <remarks>
-/// Four pruning rules keep the search short. A read that matches the state is linearized at once and never
-/// reconsidered. A read does not change the key, so linearizing it as early as possible is safe. The search never
-/// overwrites a value that a remaining read must see, because no write could bring the value back. Writes with known
-/// revisions are ordered by revision, and other operations are placed between them according to the revisions in their
-/// responses. A write that may not have happened (an optional write) is tried only if the next operation contradicts
-/// the key's state (see <see cref="OptionalWrites"/>).
+/// <para>
+/// The search is depth-first. To <i>place</i> an operation is to linearize it next. Throughout, a negative revision
+/// means that the revision is unknown. Four pruning rules keep the search short:
+/// </para>
+/// <list type="number">
+/// <item>A read that matches the state is <i>forced</i>: it is placed at once and never reconsidered. A read does not
+/// change the key, so placing it as early as possible is safe.</item>
+/// <item>A value that a remaining read must see is never overwritten, because no write could bring it back.</item>
+/// <item>Writes with known revisions are ordered by revision. Other operations are placed between them, according to
+/// the revisions in their responses.</item>
+/// <item>A write that may not have happened (an optional write) is tried only if the next operation contradicts the
+/// key's state (see <see cref="OptionalWrites"/>).</item>
+/// </list>
 /// </remarks>
 internal sealed class LinearizationSearch
 {
+    /// <summary>The time limit is checked once in this many steps.</summary>
+    private const int StepsPerTimeCheck = 4096;
+
     /// <summary>
     /// The sequences of optional writes to try before an operation that does not match the state. No sequence needs
     /// more than two optional writes, because one deletion and one put can bring the key into any state.
@@ -48,13 +59,22 @@ internal sealed class LinearizationSearch
     private readonly CallReturnList _order;
     private readonly SearchCache _cache;
     private readonly SearchLimits _limits;
+
+    /// <summary>One bit per operation, set while the operation is placed.</summary>
     private readonly ulong[] _placedBits;
+
+    /// <summary>For each value number, how many remaining operations must see that value.</summary>
     private readonly int[] _observersLeft;
+
     private readonly Stack<SearchFrame> _frames = new();
-    private SearchState _state = new(SearchState.Absent, 0, -1, false);
-    private OptionalWriteCounts _use;
+    private SearchState _state = new(SearchState.Absent, MinRevision: 0, CompletedAt: -1, IsBound: false);
+    private OptionalWriteCounts _optionalUsed;
+
+    /// <summary>The position in <see cref="LinearizationProblem.Known"/> of the next write to place.</summary>
     private int _knownNext;
-    private int _last = -1;
+
+    /// <summary>The highest index of a placed operation; -1 if there is none.</summary>
+    private int _highestPlaced = -1;
 
     /// <summary>
     /// The remaining operation that ends first; -1 if not computed yet. This field must be recomputed each time the
@@ -80,6 +100,7 @@ internal sealed class LinearizationSearch
         }
     }
 
+    /// <summary>The first four values are cast to <see cref="OptionalWriteKind"/>, so keep their order.</summary>
     private enum OptionalWriteChoice
     {
         Delete,
@@ -96,15 +117,21 @@ internal sealed class LinearizationSearch
     /// The search's deepest dead end: the operations that were linearized, and the operations that could not be added
     /// next.
     /// </summary>
-    public SearchDeadEnd Furthest { get; private set; } = new(0, [], default, [], []);
+    public SearchDeadEnd Furthest { get; private set; } =
+        new(Depth: 0, Placed: [], State: default, Next: [], Awaited: []);
+
+    /// <summary>The revision of the next write with a known revision; the maximum if all of them are placed.</summary>
+    private long NextKnownRevision =>
+        _knownNext < _problem.Known.Length ? _operations[_problem.Known[_knownNext]].Revision : long.MaxValue;
 
     public SearchOutcome Run()
     {
+        // After backtracking, the operation and the chain to try next. At a new position, resumeAt is -1.
         int resumeAt = -1;
         int resumeChain = 0;
         while (_frames.Count < _operations.Length)
         {
-            if (_cache.IsFull || ++Steps > _limits.MaxSteps || ((Steps & 0xFFF) == 0 && _limits.IsOver()))
+            if (_cache.IsFull || ++Steps > _limits.MaxSteps || (Steps % StepsPerTimeCheck == 0 && _limits.IsOver()))
             {
                 return SearchOutcome.GaveUp;
             }
@@ -116,7 +143,11 @@ internal sealed class LinearizationSearch
 
             if (TryPlaceNext(resumeAt, resumeChain))
             {
-                if (_frames.Count == _operations.Length || _cache.Add(_placedBits, _order.First, _last, _state, _use))
+                // Continue only from a new position. One that was visited before is a dead end.
+                if (
+                    _frames.Count == _operations.Length
+                    || _cache.Add(_placedBits, _order.First, _highestPlaced, _state, _optionalUsed)
+                )
                 {
                     resumeAt = -1;
                     resumeChain = 0;
@@ -152,7 +183,7 @@ internal sealed class LinearizationSearch
                 && MayBeForced(_operations[i], after)
             )
             {
-                Place(i, 0, after, _use, isForced: true);
+                Place(i, chain: 0, after, _optionalUsed, isForced: true);
                 return true;
             }
         }
@@ -161,15 +192,21 @@ internal sealed class LinearizationSearch
     }
 
     /// <summary>
-    /// True if a read can be linearized now, without also trying it at a later position. A read that leaves the search
-    /// state unchanged can always be linearized at once. Linearizing a read can raise the lowest revision that later
-    /// writes may have. If a read raises the lowest allowed revision, the search may also have to try the read after
-    /// some of the remaining writes. A read cannot be postponed past a write with a known revision, and a read that saw
-    /// a value cannot be postponed past any write. The search has to postpone a read in only two cases. First, if a put
-    /// has an unknown revision, the key may be deleted and recreated (or created and deleted), so the read may match
-    /// the key's state a second time. Second, a failed revision condition (<see cref="RequiredKeyState.NotRevision"/>)
-    /// may still be explained after any write with an unknown revision.
+    /// True if a read can be linearized now, without also trying it at a later position.
     /// </summary>
+    /// <remarks>
+    /// <para>
+    /// That is always so if the read leaves the search state unchanged. But a read can raise the lowest revision that
+    /// later writes may have, and then it may belong after some of them.
+    /// </para>
+    /// <para>
+    /// No read can be postponed past a write with a known revision, and a read that saw a value cannot be postponed
+    /// past any write. That leaves two cases. First, if a put has an unknown revision, the key may be deleted and
+    /// recreated (or created and deleted), so the read may match the key's state a second time. Second, a failed
+    /// revision condition (<see cref="RequiredKeyState.NotRevision"/>) may still be explained after any write with an
+    /// unknown revision.
+    /// </para>
+    /// </remarks>
     private bool MayBeForced(in RequiredOperation placed, in SearchState after) =>
         after == _state
         || placed.Revision < 0
@@ -182,6 +219,7 @@ internal sealed class LinearizationSearch
     /// <summary>Linearizes the next candidate, alone or after optional writes.</summary>
     private bool TryPlaceNext(int resumeAt, int resumeChain)
     {
+        // Chain 0 is empty, so it tries the operation alone.
         int chains = _problem.Optional.Count > 0 ? Chains.Length : 1;
         _firstEnd = -1;
         for (int i = resumeAt < 0 ? _order.First : resumeAt; i >= 0; i = _order.After(i))
@@ -189,17 +227,15 @@ internal sealed class LinearizationSearch
             for (int chain = i == resumeAt ? resumeChain : 0; chain < chains; chain++)
             {
                 SearchState state = _state;
-                OptionalWriteCounts use = _use;
+                OptionalWriteCounts use = _optionalUsed;
                 bool fitsAlone = Fits(i, state);
                 if (fitsAlone && chain > 0)
                 {
                     break;
                 }
 
-                if (
-                    (fitsAlone || (chain > 0 && TryChain(Chains[chain], ref state, ref use) && Fits(i, state)))
-                    && TryApply(i, state, out SearchState after)
-                )
+                bool fits = fitsAlone || (chain > 0 && TryChain(Chains[chain], ref state, ref use) && Fits(i, state));
+                if (fits && TryApply(i, state, out SearchState after))
                 {
                     Place(i, chain, after, use, isForced: false);
                     return true;
@@ -234,6 +270,7 @@ internal sealed class LinearizationSearch
         };
     }
 
+    /// <summary>Computes the state after an operation; false if the operation cannot come next.</summary>
     private bool TryApply(int operation, SearchState state, out SearchState after)
     {
         after = state;
@@ -248,26 +285,26 @@ internal sealed class LinearizationSearch
             state = state with { MinRevision = placed.Event.SeenRevision, IsBound = true };
         }
 
-        long nextRevision =
-            _knownNext < _problem.Known.Length ? _operations[_problem.Known[_knownNext]].Revision : long.MaxValue;
+        long nextRevision = NextKnownRevision;
         if (placed.Effect == KeyWriteEffect.None)
         {
             after = state with { CompletedAt = Math.Max(state.CompletedAt, placed.Revision) };
             return placed.Revision < 0 || (placed.Revision >= state.MinRevision && placed.Revision < nextRevision);
         }
 
+        // Deleting an absent key changes nothing.
         if (placed.Effect == KeyWriteEffect.Delete && state.Value == SearchState.Absent && placed.Revision < 0)
         {
             return true;
         }
 
-        if (
-            !MayEnd(state, seenByItself: placed.Requirement == RequiredKeyState.Value)
-            || (
-                placed.Revision >= 0
-                && (placed.Revision <= state.MinRevision || _problem.Known[_knownNext] != operation)
-            )
-        )
+        if (!MayOverwrite(state, seenByItself: placed.Requirement == RequiredKeyState.Value))
+        {
+            return false;
+        }
+
+        // A write with a known revision must raise the key's revision, and be the next one in revision order.
+        if (placed.Revision >= 0 && (placed.Revision <= state.MinRevision || _problem.Known[_knownNext] != operation))
         {
             return false;
         }
@@ -285,9 +322,14 @@ internal sealed class LinearizationSearch
     /// <summary>
     /// True if the key's current value may be overwritten, because no remaining operation observes it.
     /// </summary>
-    private bool MayEnd(in SearchState state, bool seenByItself) =>
+    /// <param name="seenByItself">True if the write itself is one of the observers.</param>
+    private bool MayOverwrite(in SearchState state, bool seenByItself) =>
         state.Value <= 0 || _observersLeft[state.Value] == (seenByItself ? 1 : 0);
 
+    /// <summary>
+    /// Computes the state after a write; false unless its revision is below <paramref name="nextRevision"/>. A write
+    /// with an unknown revision gets the lowest one possible.
+    /// </summary>
     private static bool TryWrite(
         in SearchState state,
         int value,
@@ -318,13 +360,13 @@ internal sealed class LinearizationSearch
     private bool TryOptional(OptionalWriteChoice link, ref SearchState state, ref OptionalWriteCounts use)
     {
         bool exists = state.Value != SearchState.Absent;
-        bool mayBe = link switch
+        bool isApplicable = link switch
         {
             OptionalWriteChoice.Put => true,
             OptionalWriteChoice.PutIfAbsent => !exists,
             _ => exists,
         };
-        if (!mayBe || !MayEnd(state, seenByItself: false))
+        if (!isApplicable || !MayOverwrite(state, seenByItself: false))
         {
             return false;
         }
@@ -345,7 +387,6 @@ internal sealed class LinearizationSearch
             use = use.Plus(kind);
         }
 
-        // The optional write must have been sent before the earliest end of any remaining operation.
         if (write is null)
         {
             return false;
@@ -356,27 +397,30 @@ internal sealed class LinearizationSearch
             _firstEnd = _order.FirstEnd();
         }
 
+        // The optional write must have been sent before the earliest end of any remaining operation.
         if (write.From > _operations[_firstEnd].To)
         {
             return false;
         }
 
-        long nextRevision =
-            _knownNext < _problem.Known.Length ? _operations[_problem.Known[_knownNext]].Revision : long.MaxValue;
         int value = write.Effect == KeyWriteEffect.Write ? SearchState.Unseen : SearchState.Absent;
-        return TryWrite(state, value, -1, write.Floor.Revision, nextRevision, out state);
+        return TryWrite(state, value, revision: -1, write.Floor.Revision, NextKnownRevision, out state);
     }
 
     private void Place(int operation, int chain, in SearchState after, in OptionalWriteCounts use, bool isForced)
     {
         ref readonly RequiredOperation placed = ref _operations[operation];
-        _frames.Push(new SearchFrame(operation, chain, _state, _use, _knownNext, _last, isForced));
+        _frames.Push(new SearchFrame(operation, chain, _state, _optionalUsed, _knownNext, _highestPlaced, isForced));
         _state = after;
-        _use = use;
+        _optionalUsed = use;
         _order.Lift(operation);
         _placedBits[operation >> 6] |= 1UL << (operation & 63);
-        _last = Math.Max(_last, operation);
-        _knownNext += placed.Effect != KeyWriteEffect.None && placed.Revision >= 0 ? 1 : 0;
+        _highestPlaced = Math.Max(_highestPlaced, operation);
+        if (placed.Effect != KeyWriteEffect.None && placed.Revision >= 0)
+        {
+            _knownNext++;
+        }
+
         if (placed.Requirement == RequiredKeyState.Value)
         {
             _observersLeft[placed.RequiredValue]--;
@@ -389,9 +433,9 @@ internal sealed class LinearizationSearch
         while (_frames.TryPop(out SearchFrame frame))
         {
             _state = frame.State;
-            _use = frame.Use;
+            _optionalUsed = frame.Use;
             _knownNext = frame.KnownNext;
-            _last = frame.Last;
+            _highestPlaced = frame.Last;
             _order.Unlift(frame.Operation);
             _placedBits[frame.Operation >> 6] &= ~(1UL << (frame.Operation & 63));
             if (_operations[frame.Operation].Requirement == RequiredKeyState.Value)
@@ -411,6 +455,8 @@ internal sealed class LinearizationSearch
         resumeChain = 0;
         return false;
     }
+
+    private bool IsPlaced(int operation) => (_placedBits[operation >> 6] & (1UL << (operation & 63))) != 0;
 
     private void NoteDeadEnd()
     {
@@ -440,7 +486,7 @@ internal sealed class LinearizationSearch
             .. Enumerable
                 .Range(0, _operations.Length)
                 .Where(i =>
-                    (_placedBits[i >> 6] & (1UL << (i & 63))) == 0
+                    !IsPlaced(i)
                     && value > 0
                     && _operations[i].Requirement == RequiredKeyState.Value
                     && _operations[i].RequiredValue == value

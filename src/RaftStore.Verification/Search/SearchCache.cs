@@ -13,8 +13,13 @@ namespace RaftStore.Verification.Search;
 /// </remarks>
 internal sealed class SearchCache(long maxBytes)
 {
+    /// <summary>A position is stored as a header of this many words, followed by its part of the bitmap.</summary>
     private const int HeaderWords = 6;
+
     private const int BlockWords = 1 << 16;
+
+    /// <summary>What one slot counts towards the memory limit.</summary>
+    private const long ChargedSlotBytes = 16;
 
     /// <summary>
     /// The size of the first block, which is small because most keys have few positions. The block size doubles with
@@ -22,12 +27,20 @@ internal sealed class SearchCache(long maxBytes)
     /// </summary>
     private const int FirstBlockWords = 1 << 10;
 
+    /// <summary>The stored positions, one after the other.</summary>
     private readonly List<ulong[]> _blocks = [];
+
+    /// <summary>The header of the position that is being added.</summary>
     private readonly ulong[] _header = new ulong[HeaderWords];
+
+    /// <summary>
+    /// A hash table with linear probing, kept at most half full. Blocks are numbered from 1, and 0 marks an empty slot.
+    /// </summary>
     private (int Block, int Offset)[] _slots = new (int Block, int Offset)[1024];
+
     private int _count;
-    private int _used;
-    private long _blockWords;
+    private int _wordsUsedInLastBlock;
+    private long _allocatedWords;
 
     /// <summary>Whether the cache has reached its memory limit.</summary>
     public bool IsFull { get; private set; }
@@ -39,6 +52,7 @@ internal sealed class SearchCache(long maxBytes)
     /// <returns>True if the position is new. A full cache stores no further positions.</returns>
     public bool Add(ulong[] placed, int first, int last, in SearchState state, in OptionalWriteCounts use)
     {
+        // Only the words from that of the first operation to that of the last are stored. A word has 64 bits.
         int from = first >> 6;
         int length = Math.Max(0, (last >> 6) - from + 1);
         _header[0] = ((ulong)(uint)first << 32) | (uint)length;
@@ -55,14 +69,18 @@ internal sealed class SearchCache(long maxBytes)
             return false;
         }
 
-        if (HeaderWords + length > BlockWords || (_blockWords * sizeof(ulong)) + (_slots.Length * 16L) > maxBytes)
+        if (
+            HeaderWords + length > BlockWords
+            || (_allocatedWords * sizeof(ulong)) + (_slots.Length * ChargedSlotBytes) > maxBytes
+        )
         {
             IsFull = true;
             return true;
         }
 
         _slots[slot] = Store(words);
-        if (++_count * 2 > _slots.Length)
+        _count++;
+        if (_count * 2 > _slots.Length)
         {
             Grow();
         }
@@ -98,6 +116,7 @@ internal sealed class SearchCache(long maxBytes)
         }
     }
 
+    /// <summary>The slot that holds the position, or else the empty slot for it.</summary>
     private int Find(ReadOnlySpan<ulong> words)
     {
         int slot = (int)(Hash(_header, words) & (ulong)(_slots.Length - 1));
@@ -121,19 +140,19 @@ internal sealed class SearchCache(long maxBytes)
     private (int Block, int Offset) Store(ReadOnlySpan<ulong> words)
     {
         int needed = HeaderWords + words.Length;
-        if (_blocks.Count == 0 || _used + needed > _blocks[^1].Length)
+        if (_blocks.Count == 0 || _wordsUsedInLastBlock + needed > _blocks[^1].Length)
         {
             int doubled = _blocks.Count == 0 ? FirstBlockWords : Math.Min(2 * _blocks[^1].Length, BlockWords);
             _blocks.Add(new ulong[Math.Max(doubled, needed)]);
-            _blockWords += _blocks[^1].Length;
-            _used = 0;
+            _allocatedWords += _blocks[^1].Length;
+            _wordsUsedInLastBlock = 0;
         }
 
-        int offset = _used;
+        int offset = _wordsUsedInLastBlock;
         Span<ulong> target = _blocks[^1].AsSpan(offset);
         _header.CopyTo(target);
         words.CopyTo(target[HeaderWords..]);
-        _used += needed;
+        _wordsUsedInLastBlock += needed;
         return (_blocks.Count, offset);
     }
 
@@ -149,6 +168,8 @@ internal sealed class SearchCache(long maxBytes)
             }
 
             ReadOnlySpan<ulong> kept = _blocks[block - 1].AsSpan(offset);
+
+            // The low half of the header's first word is the number of bitmap words.
             int length = (int)(kept[0] & uint.MaxValue);
             int slot = (int)(Hash(kept[..HeaderWords], kept.Slice(HeaderWords, length)) & (ulong)(_slots.Length - 1));
             while (_slots[slot].Block > 0)

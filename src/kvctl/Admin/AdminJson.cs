@@ -3,6 +3,7 @@ using RaftStore.Contracts;
 
 namespace RaftStore.Kvctl.Admin;
 
+// These records are the output of kvctl member and kvctl status with -o json.
 internal sealed record MemberChangeOutput(string Id, string? Warning);
 
 internal sealed record MemberListOutput(

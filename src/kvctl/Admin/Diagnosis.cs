@@ -49,7 +49,7 @@ internal static class Diagnosis
         [
             .. Reported(view, status => status.Problems),
             hasLeader ? null : MissingLeader(view),
-            .. view.Rows.Select(row => Member(row, view, hasLeader)),
+            .. view.Rows.Select(row => DiagnoseMember(row, view, hasLeader)),
             .. CutLinks(view),
             .. Duplicates(view),
             .. Disagreements(view),
@@ -61,7 +61,10 @@ internal static class Diagnosis
     public static IEnumerable<Finding> Advice(ClusterView view) =>
         [.. Reported(view, status => status.Advice), .. Setup(view), .. Zones(view)];
 
-    /// <summary>The voters do not need a read replica, so its problems only warn.</summary>
+    /// <summary>
+    /// The problems that the members report about themselves, with one finding for equal reports. The voters do not
+    /// need a read replica, so its problems are only warnings.
+    /// </summary>
     private static IEnumerable<Finding> Reported(
         ClusterView view,
         Func<NodeStatus, IReadOnlyList<HealthProblem>?> select
@@ -130,6 +133,7 @@ internal static class Diagnosis
         }
     }
 
+    /// <summary>Checks the number of voters, and compares the members' timeouts, clocks and memory budgets.</summary>
     private static IEnumerable<Finding> Setup(ClusterView view)
     {
         int voters = view.Rows.Count(row => row.Member?.Role == "voter");
@@ -168,10 +172,13 @@ internal static class Diagnosis
             );
         }
 
-        IEnumerable<MemberRow> setQuota = view.Rows.Where(row =>
+        IEnumerable<MemberRow> votersThatSetQuota = view.Rows.Where(row =>
             row is { Status.Memory.LimitBytes: > 0, Member: { Role: "voter", TooSmall: not true } }
         );
-        if (setQuota.OrderBy(Budget).ToArray() is [var least, .., var most] && Budget(least) <= Budget(most) / 2)
+        if (
+            votersThatSetQuota.OrderBy(Budget).ToArray() is [var least, .., var most]
+            && Budget(least) <= Budget(most) / 2
+        )
         {
             yield return Warning(
                 $"{least.Name} has a memory budget of {Budget(least) >> 20} MiB, but {most.Name} has {Budget(most) >> 20}. The smallest voter sets the quota.",
@@ -263,19 +270,23 @@ internal static class Diagnosis
             );
 
     /// <summary>
-    /// A member that is down cannot be matched with its endpoint if nobody knows its client address. It is then
-    /// reported only as a member.
+    /// True if every silent endpoint may be a member that is down. Such a member cannot be matched with its endpoint if
+    /// its client address is unknown. It is then reported only as a member.
     /// </summary>
     private static bool CanSilentEndpointsBeMembers(ClusterView view) =>
         view.Rows.Count(row => row is { Status: null, Member: null })
         <= view.Rows.Count(row => row is { Status: null, Member: not null, Address: null });
 
-    private static Finding? Member(MemberRow row, ClusterView view, bool hasLeader)
+    /// <summary>The first problem that applies to a member; null if there is none to report.</summary>
+    private static Finding? DiagnoseMember(MemberRow row, ClusterView view, bool hasLeader)
     {
         string name = row.Name ?? row.Address ?? "?";
         string reason = row.Failure?.Message
             ?? (row.Address is null ? "its client address is unknown" : $"a different node is at {row.Address}");
         string silent = $"{name} does not respond: {reason.TrimEnd('.')}.";
+
+        // Status is the node's own response, and null if it is silent. Member is its entry in the cluster's member
+        // list, and null for an endpoint that matches no member.
         return row switch
         {
             _ when RequestErrors.IsCertificateExpired(row.Failure) => Error(

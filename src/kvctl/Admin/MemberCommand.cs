@@ -76,7 +76,7 @@ internal static class MemberCommand
                 added,
                 peer.GetValue(session)!,
                 client.GetValue(session),
-                !learner.GetValue(session),
+                promote: !learner.GetValue(session),
                 force.GetValue(session),
                 zone.GetValue(session),
                 cancellationToken
@@ -201,14 +201,10 @@ internal static class MemberCommand
                     .OrderBy(member => member.Healthy == true)
                     .ThenBy(member => member.Name == cluster.Leader),
             ];
-            string[] unfit =
-            [
-                .. staying.Except(
-                    cluster
-                        .Members.Where(member => member is { Role: "voter", Healthy: true })
-                        .Select(member => member.Name)
-                ),
-            ];
+            IEnumerable<string> healthyVoters = cluster
+                .Members.Where(member => member is { Role: "voter", Healthy: true })
+                .Select(member => member.Name);
+            string[] unfit = [.. staying.Except(healthyVoters)];
             if (leaving.Length > 0 && (unfit.Length > 0 || (staying.Length == 1 && !force.GetValue(session))))
             {
                 session.Note(
@@ -305,7 +301,7 @@ internal static class MemberCommand
         return cluster.Members.FirstOrDefault(known => $"{known.Id}" == member)?.Name ?? member;
     }
 
-    /// <summary>The command that starts a new member, with the protections that the running members have.</summary>
+    /// <summary>The command that starts a new member, with the same security flags as the running members.</summary>
     /// <param name="old">The name or id of the member that leaves; null for none.</param>
     private static async Task<string> DescribeStartAsync(
         Session session,
@@ -363,14 +359,17 @@ internal static class MemberCommand
     private static async Task<ClusterStatus> GetClusterAsync(Session session, CancellationToken cancellationToken)
     {
         ClusterStatus first = await session.Client.Maintenance.ClusterAsync(cancellationToken: cancellationToken);
-        foreach (Uri endpoint in IsFromLeader(first) ? [] : session.Endpoints)
+        if (IsFromLeader(first))
+        {
+            return first;
+        }
+
+        foreach (Uri endpoint in session.Endpoints)
         {
             try
             {
-                if (
-                    await session.Client.Maintenance.ClusterAsync(endpoint, cancellationToken) is var other
-                    && IsFromLeader(other)
-                )
+                ClusterStatus other = await session.Client.Maintenance.ClusterAsync(endpoint, cancellationToken);
+                if (IsFromLeader(other))
                 {
                     return other;
                 }
@@ -446,10 +445,7 @@ internal static class MemberCommand
                         isFromLeader ? HealthOf(member) : "unknown",
                     ]
             ),
-            "match",
-            "lag",
-            "id",
-            "client"
+            optional: ["match", "lag", "id", "client"]
         );
         PlacementFormatter.PrintSummary(session, cluster);
         LearnerNotes.Print(session, cluster);
@@ -499,7 +495,7 @@ internal static class MemberCommand
                 member.Role,
                 member.Zone,
                 member.LeaderPriority,
-                member.ReadReplica == true ? true : null,
+                ReadReplica: member.ReadReplica == true ? true : null,
                 member.Peer,
                 member.Client,
                 Healthy: IsFromLeader(cluster) ? member.Healthy == true : null,

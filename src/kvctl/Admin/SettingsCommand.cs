@@ -52,6 +52,7 @@ internal static class SettingsCommand
                 && !await yes.ConfirmHistoryLossAsync(session, "any history beyond the new limit", cancellationToken)
             )
             {
+                // The user did not confirm.
                 return ExitCode.NotFound;
             }
 
@@ -62,6 +63,7 @@ internal static class SettingsCommand
         return command;
     }
 
+    /// <summary>True if a change lowers a history setting or the quota, either of which limits the history.</summary>
     private static async Task<bool> ShortensHistoryAsync(
         Session session,
         Dictionary<string, string> changes,
@@ -85,6 +87,7 @@ internal static class SettingsCommand
             limits.TryGetValue(setting.Key, out string? value) && LimitOf(value) < LimitOf(setting.Value)
         );
 
+        // A value that is neither a number nor a duration counts as no limit.
         static long LimitOf(string value) =>
             Digits.TryParse(value, out long limit) || ApiDuration.TryParse(value, out limit) ? limit : long.MaxValue;
     }

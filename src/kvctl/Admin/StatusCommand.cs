@@ -10,6 +10,8 @@ namespace RaftStore.Kvctl.Admin;
 /// </summary>
 internal static class StatusCommand
 {
+    private const int ShownHashDigits = 8;
+
     /// <summary>The columns that only <c>--wide</c> shows.</summary>
     private static readonly string[] WideColumns =
     [
@@ -92,12 +94,10 @@ internal static class StatusCommand
     /// </summary>
     private static void PrintMemory(Session session, ClusterView view)
     {
-        if (
-            view
-                .Rows.Where(row => row.Status?.Memory is { LimitBytes: > 0, Parts: not null })
-                .MaxBy(row => (double)row.Status!.Memory!.UsedBytes / row.Status.Memory.LimitBytes)
-            is not { Status: { Memory: { } memory } status } fullest
-        )
+        MemberRow? fullest = view
+            .Rows.Where(row => row.Status?.Memory is { LimitBytes: > 0, Parts: not null })
+            .MaxBy(row => (double)row.Status!.Memory!.UsedBytes / row.Status.Memory.LimitBytes);
+        if (fullest is not { Status: { Memory: { } memory } status })
         {
             return;
         }
@@ -112,7 +112,7 @@ internal static class StatusCommand
     }
 
     /// <summary>
-    /// Says how far a change of the data key has come. A member that does not respond may still need any key.
+    /// Prints which data keys each member still needs. A member that does not respond may still need any key.
     /// </summary>
     private static void PrintDataKeys(Session session, ClusterView view)
     {
@@ -144,7 +144,7 @@ internal static class StatusCommand
         };
 
     /// <summary>
-    /// Says what is wrong, and returns the exit code. A cluster that serves gets 0, even if some of its members do not.
+    /// Prints the problems, and returns the exit code. It is 0 if the cluster serves, even if some members do not.
     /// </summary>
     private static int Diagnose(Session session, ClusterView view)
     {
@@ -208,7 +208,7 @@ internal static class StatusCommand
             status is null or { Keys: null, Quota: null } ? "" : $"{status.Revision}",
             $"{status?.Keys}",
             status?.StateHash is { Index: > 0, Hash: { Length: > 0 } hash } at
-                ? $"{hash[..Math.Min(8, hash.Length)]} @{at.Index}"
+                ? $"{hash[..Math.Min(ShownHashDigits, hash.Length)]} @{at.Index}"
                 : "",
             row.Version ?? "",
             row.Health,
@@ -245,7 +245,7 @@ internal static class StatusCommand
             row.Status?.Role ?? row.Member?.Role,
             row.Member?.Zone,
             row.Member?.LeaderPriority,
-            row.Member?.ReadReplica == true ? true : null,
+            ReadReplica: row.Member?.ReadReplica == true ? true : null,
             row.Status?.Term,
             row.Status?.Leader,
             row.Status?.CommitIndex,

@@ -143,14 +143,13 @@ internal static class TopCommand
     )
     {
         NodeStatus? status = row.RunningStatus;
-        string writes =
-            status?.Keys is not null && before.TryGetValue(row.Address ?? "", out (long Revision, long At) last)
-                ? Math.Round(
-                        Math.Max(0, status.Revision - last.Revision)
-                            / Stopwatch.GetElapsedTime(last.At, now).TotalSeconds
-                    )
-                    .ToString()
-                : "";
+        string writes = "";
+        if (status?.Keys is not null && before.TryGetValue(row.Address ?? "", out (long Revision, long At) last))
+        {
+            long newRevisions = Math.Max(0, status.Revision - last.Revision);
+            writes = Math.Round(newRevisions / Stopwatch.GetElapsedTime(last.At, now).TotalSeconds).ToString();
+        }
+
         return
         [
             row.Name ?? row.Address ?? "?",
@@ -182,7 +181,9 @@ internal static class TopCommand
             number /= 1024;
         }
 
+        int decimals = number < 10 && unit > 0 ? 1 : 0;
+
         // Pad the size to a fixed width, so that the columns do not move between refreshes.
-        return $"{Math.Round(number, number < 10 && unit > 0 ? 1 : 0)} {Units[unit]}".PadRight("1023 MiB".Length);
+        return $"{Math.Round(number, decimals)} {Units[unit]}".PadRight("1023 MiB".Length);
     }
 }

@@ -96,7 +96,8 @@ internal static class AuthCommand
         var command = new Command(name, description);
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
-            // Until now, the nodes have ignored the token. A JWT that they refuse would lock its holder out.
+            // While authentication is off, the nodes ignore the token. If it is a JWT (it has two dots), try it
+            // first, because a JWT that they refuse would lock its holder out.
             if (isOn && session.TokenFile?.Read() is { } token && token.AsSpan().Count('.') == 2)
             {
                 await session.Client.Auth.LogInAsync("jwt", token, cancellationToken);

@@ -5,7 +5,9 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Auth;
 
-/// <summary><c>kvctl issuer</c>: manages the platforms whose tokens are logins, and their rules.</summary>
+/// <summary>
+/// <c>kvctl issuer</c>: manages the issuers whose JWTs the cluster accepts, and the rules that map claims to users.
+/// </summary>
 internal static class IssuerCommand
 {
     public static Command Create() =>
@@ -185,6 +187,8 @@ internal static class IssuerCommand
         {
             string issuer = name.GetValue(session);
             IssuerList list = await session.Client.Auth.ListIssuersAsync(cancellationToken);
+
+            // The list numbers the rules from 1.
             if (Find(list, issuer)?.Rules?.ElementAtOrDefault(session.Parsed.GetValue(number) - 1) is not { } rule)
             {
                 session.Note($"there is no issuer '{issuer}' with such a rule. See kvctl issuer list");
@@ -206,7 +210,7 @@ internal static class IssuerCommand
     /// Reads an issuer, changes it, and writes it back. Starts again if somebody else has changed anything in between.
     /// </summary>
     /// <param name="change">
-    /// Gets the issuer, or null. Returns the new settings, or null if the issuer must exist.
+    /// Gets the issuer, or null if there is none. Returns the new settings, or null to report a missing issuer.
     /// </param>
     private static async Task<int> ChangeAsync(
         Session session,
@@ -233,7 +237,7 @@ internal static class IssuerCommand
             }
             catch (RaftStoreException conflict) when (conflict.Status == 412)
             {
-                // Read it again.
+                // Precondition Failed: the access rules have changed since they were read. Read them again.
             }
         }
     }

@@ -14,6 +14,7 @@ internal static class TlsCommand
     private const int CaYears = 10;
 
     private const int MaxDays = 3650;
+    private const int SerialNumberBytes = 16;
 
     /// <summary>The extended key usage serverAuth (RFC 5280).</summary>
     private static readonly Oid ServerAuth = new("1.3.6.1.5.5.7.3.1");
@@ -23,6 +24,9 @@ internal static class TlsCommand
 
     /// <summary>Certificates are backdated by this much, to allow for clock skew.</summary>
     private static readonly TimeSpan ClockSkew = TimeSpan.FromHours(1);
+
+    /// <summary>Issues the certificates of one node or user.</summary>
+    private delegate void IssueAction(Session session, X509Certificate2 ca, string directory, string name, int days);
 
     public static Command Create()
     {
@@ -67,12 +71,8 @@ internal static class TlsCommand
         };
     }
 
-    private static Command CreateIssuing(
-        string verb,
-        string nameDescription,
-        string description,
-        Action<Session, X509Certificate2, string, string, int> issue
-    )
+    /// <summary>Creates a subcommand that issues certificates for each of its NAME arguments.</summary>
+    private static Command CreateIssuing(string verb, string nameDescription, string description, IssueAction issue)
     {
         var directory = new TextArgument("DIRECTORY", "The directory of the certificates; created if missing.");
         var names = new Argument<string[]>("NAME") { Description = nameDescription, Arity = ArgumentArity.OneOrMore };
@@ -161,6 +161,9 @@ internal static class TlsCommand
         }
     }
 
+    /// <summary>
+    /// Writes a certificate and its key to <c>PATH.crt</c> and <c>PATH.key</c>, unless the certificate exists.
+    /// </summary>
     private static void Issue(
         Session session,
         X509Certificate2 ca,
@@ -197,12 +200,25 @@ internal static class TlsCommand
             request.CertificateExtensions.Add(alternatives.Build());
         }
 
-        request.CertificateExtensions.Add(new X509BasicConstraintsExtension(false, false, 0, critical: true));
+        request.CertificateExtensions.Add(
+            new X509BasicConstraintsExtension(
+                certificateAuthority: false,
+                hasPathLengthConstraint: false,
+                pathLengthConstraint: 0,
+                critical: true
+            )
+        );
         request.CertificateExtensions.Add(
             new X509KeyUsageExtension(X509KeyUsageFlags.DigitalSignature, critical: true)
         );
         request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension([.. usages], critical: false));
-        request.CertificateExtensions.Add(X509AuthorityKeyIdentifierExtension.CreateFromCertificate(ca, true, false));
+        request.CertificateExtensions.Add(
+            X509AuthorityKeyIdentifierExtension.CreateFromCertificate(
+                ca,
+                includeKeyIdentifier: true,
+                includeIssuerAndSerial: false
+            )
+        );
 
         // A certificate's validity period must lie within that of its CA.
         DateTimeOffset from = DateTimeOffset.UtcNow - ClockSkew;
@@ -213,7 +229,7 @@ internal static class TlsCommand
                 ca,
                 from > ca.NotBefore ? from : ca.NotBefore,
                 until < ca.NotAfter ? until : ca.NotAfter,
-                RandomNumberGenerator.GetBytes(16)
+                RandomNumberGenerator.GetBytes(SerialNumberBytes)
             );
             Save(path, certificate.ExportCertificatePem(), key);
         }

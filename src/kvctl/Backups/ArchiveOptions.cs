@@ -52,20 +52,27 @@ internal sealed class ArchiveOptions
         };
     }
 
+    /// <summary>Returns the only catalog.</summary>
     /// <exception cref="UsageException">There are several catalogs.</exception>
-    public static BackupCatalog Only(BackupCatalog[] catalogs) =>
-        catalogs is [var only]
-            ? only
-            : throw new UsageException(
-                "the target holds backups of several clusters. Choose one with --source-cluster: "
-                    + string.Join(
-                        ", ",
-                        catalogs.Select(catalog =>
-                            $"{catalog.Cluster} ({(catalog.Manifest is { Members: [_, ..] members } ? $"members {members}; " : "")}last written at "
-                            + $"{ArchiveFile.Format(catalog.Backups.Concat(catalog.Changes).Concat(catalog.Missing).Max(file => file.Time))})"
-                        )
-                    )
-            );
+    public static BackupCatalog Only(BackupCatalog[] catalogs)
+    {
+        if (catalogs is [var only])
+        {
+            return only;
+        }
+
+        throw new UsageException(
+            "the target holds backups of several clusters. Choose one with --source-cluster: "
+                + string.Join(", ", catalogs.Select(Describe))
+        );
+
+        static string Describe(BackupCatalog catalog)
+        {
+            string members = catalog.Manifest is { Members: [_, ..] names } ? $"members {names}; " : "";
+            IEnumerable<ArchiveFile> files = catalog.Backups.Concat(catalog.Changes).Concat(catalog.Missing);
+            return $"{catalog.Cluster} ({members}last written at {ArchiveFile.Format(files.Max(file => file.Time))})";
+        }
+    }
 
     /// <inheritdoc cref="Session.ReadProgress" path="/summary"/>
     public static Action<int> Progress(
@@ -74,8 +81,8 @@ internal sealed class ArchiveOptions
         CancellationToken cancellationToken
     )
     {
-        long total = files.Sum(file => file.Bytes) >> 20;
-        return session.ReadProgress(read => $"read {read} of {Math.Max(read, total)} MiB", cancellationToken);
+        long totalMiB = files.Sum(file => file.Bytes) >> 20;
+        return session.ReadProgress(read => $"read {read} of {Math.Max(read, totalMiB)} MiB", cancellationToken);
     }
 
     public void AddTo(Command command)
@@ -87,11 +94,16 @@ internal sealed class ArchiveOptions
     }
 
     /// <summary>The cluster that <c>--source-cluster</c> names; null without that option.</summary>
-    public ClusterId? SourceCluster(Session session) =>
-        _cluster.GetValue(session) is not { } id
-            ? null
-            : BackupArchive.ParseCluster(id)
-                ?? throw new UsageException($"--source-cluster '{id}' is not a cluster id of 16 hexadecimal digits");
+    public ClusterId? SourceCluster(Session session)
+    {
+        if (_cluster.GetValue(session) is not { } id)
+        {
+            return null;
+        }
+
+        return BackupArchive.ParseCluster(id)
+            ?? throw new UsageException($"--source-cluster '{id}' is not a cluster id of 16 hexadecimal digits");
+    }
 
     /// <summary>Validates the options and reads the key file. Does not access the target.</summary>
     /// <exception cref="BackupException">The target, the endpoint or the key file is not valid.</exception>
@@ -104,20 +116,7 @@ internal sealed class ArchiveOptions
             );
         }
 
-        DateTime? versionAt = _versionAt.GetValue(session) switch
-        {
-            null => null,
-            _ when !target.StartsWith("s3://") => throw new UsageException("--s3-version-at needs an s3:// target"),
-
-            // The server's clock may be ahead of this machine's.
-            "now" => DateTime.MaxValue,
-            string text => Moment.TryParse(text, out Moment? moment)
-            && moment.Fix(DateTimeOffset.UtcNow).Time is { } time
-                ? time.UtcDateTime
-                : throw new UsageException(
-                    $"--s3-version-at '{text}' is not \"now\", an age such as 10m, or a time such as 2026-03-01T14:05:00Z"
-                ),
-        };
+        DateTime? versionAt = ParseVersionAt(_versionAt.GetValue(session), target);
         return new BackupArchive(
             target,
             _endpoint.GetValue(session),
@@ -161,16 +160,46 @@ internal sealed class ArchiveOptions
                 .Select(archive.List)
                 .Where(found => found.LastRevision > 0),
         ];
-        return catalogs.Length > 0
-            ? catalogs
-            : throw new BackupException(
-                BackupError.NotFound,
-                $"{archive.Location} holds no backups{(chosen is null ? "" : $" of cluster {chosen}")}. Give the same target as in the nodes' --backup-to"
-                    + (
-                        archive.Directory is null
-                            ? ". If they were deleted from a versioned bucket, add --s3-version-at now"
-                            : ""
-                    )
-            );
+        if (catalogs.Length > 0)
+        {
+            return catalogs;
+        }
+
+        string ofCluster = chosen is null ? "" : $" of cluster {chosen}";
+        string s3Advice = archive.Directory is null
+            ? ". If they were deleted from a versioned bucket, add --s3-version-at now"
+            : "";
+        throw new BackupException(
+            BackupError.NotFound,
+            $"{archive.Location} holds no backups{ofCluster}. Give the same target as in the nodes' --backup-to{s3Advice}"
+        );
+    }
+
+    private static DateTime? ParseVersionAt(string? text, string target)
+    {
+        if (text is null)
+        {
+            return null;
+        }
+
+        if (!target.StartsWith("s3://"))
+        {
+            throw new UsageException("--s3-version-at needs an s3:// target");
+        }
+
+        if (text == "now")
+        {
+            // The server's clock may be ahead of this machine's.
+            return DateTime.MaxValue;
+        }
+
+        if (Moment.TryParse(text, out Moment? moment) && moment.Fix(DateTimeOffset.UtcNow).Time is { } time)
+        {
+            return time.UtcDateTime;
+        }
+
+        throw new UsageException(
+            $"--s3-version-at '{text}' is not \"now\", an age such as 10m, or a time such as 2026-03-01T14:05:00Z"
+        );
     }
 }

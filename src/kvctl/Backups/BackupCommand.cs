@@ -103,6 +103,7 @@ internal sealed class BackupCommand
         Func<ParseResult, RestoreTarget> destination = SnapshotCommand.AddRestoreOptions(command);
         command.SetAction(isWrite: false, (session, cancellationToken) =>
         {
+            // The revision long.MaxValue stands for no --revision.
             RestorePoint point = new(
                 session.Parsed.GetValue(revision) ?? long.MaxValue,
                 ParseTime(time.GetValue(session)),
@@ -112,10 +113,12 @@ internal sealed class BackupCommand
                 AllowsInexact = inexact.GetValue(session),
                 Now = DateTime.UtcNow,
             };
-            RestoreTarget into =
-                point.Time is null || point.Revision == long.MaxValue
-                    ? destination(session.Parsed)
-                    : throw new UsageException("give --revision or --time, not both");
+            if (point.Time is not null && point.Revision != long.MaxValue)
+            {
+                throw new UsageException("give --revision or --time, not both");
+            }
+
+            RestoreTarget into = destination(session.Parsed);
             SnapshotFiles.Check(into);
 
             // Reject a non-empty directory now, because the restore itself would notice only after the download.
@@ -220,11 +223,12 @@ internal sealed class BackupCommand
         bool isGood = true;
         foreach (BackupCatalog catalog in catalogs)
         {
+            // The files that the key file can read have no error, so they are grouped under null.
             ILookup<string?, ArchiveFile> byKeyError = catalog
                 .Backups.Concat(catalog.Changes)
                 .ToLookup(archive.KeyError);
-            ArchiveFile[] files = [.. byKeyError[null]],
-                skipped = [.. byKeyError.Where(group => group.Key is not null).SelectMany(group => group)];
+            ArchiveFile[] files = [.. byKeyError[null]];
+            ArchiveFile[] skipped = [.. byKeyError.Where(group => group.Key is not null).SelectMany(group => group)];
             Action<int> progress = ArchiveOptions.Progress(session, files, cancellationToken);
             ArchiveFile[] bad = [.. files.Where(file => !IsIntact(session, archive, file, progress))];
             BackupCatalog intact = catalog.Without([.. bad, .. skipped]);
@@ -233,12 +237,9 @@ internal sealed class BackupCommand
             // lost.
             if (intact.Manifest is { } manifest)
             {
-                intact = intact with
-                {
-                    Manifest = manifest.WithFound([
-                        .. manifest.Lost.Union(manifest.Repaired).Intersect(files).Except(bad),
-                    ]),
-                };
+                IEnumerable<ArchiveFile> givenUp = manifest.Lost.Union(manifest.Repaired);
+                ArchiveFile[] foundIntact = [.. givenUp.Intersect(files).Except(bad)];
+                intact = intact with { Manifest = manifest.WithFound(foundIntact) };
             }
 
             if (session.IsJson)
@@ -334,7 +335,7 @@ internal sealed class BackupCommand
     {
         Action<int> progress = ArchiveOptions.Progress(
             session,
-            catalog.Plan(point).Where(file => !(file.Time > point.Time)),
+            catalog.Plan(point).Where(file => point.Time is null || file.Time <= point.Time),
             cancellationToken
         );
         RestoredStore restored;
@@ -395,6 +396,7 @@ internal sealed class BackupCommand
             return moment.Fix(DateTimeOffset.UtcNow).Time?.UtcDateTime;
         }
 
+        // A zone is Z, or an offset such as +01:00.
         bool hasZone = text is [.., 'Z'] or [.., '+' or '-', _, _, ':', _, _];
         if (hasZone && DateTimeOffset.TryParse(text, out DateTimeOffset time))
         {
@@ -419,10 +421,10 @@ internal sealed class BackupCommand
                     backup.Name,
                 }
             ),
-            "bytes",
-            "name"
+            optional: ["bytes", "name"]
         );
 
+    /// <summary>Prints the ranges of revisions that can be restored, and the gaps between and after them.</summary>
     private static void PrintRanges(Session session, BackupCatalog catalog)
     {
         long end = 0;

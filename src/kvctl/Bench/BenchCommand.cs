@@ -11,6 +11,7 @@ internal static class BenchCommand
     private const int MaxClients = 10_000;
     private const int MaxValueBytes = 16 * 1024 * 1024;
     private const long DefaultReadKeys = 10_000;
+    private const long MaxKeys = 1_000_000_000_000;
 
     private static readonly (string Name, BenchWorkload Value)[] Workloads =
     [
@@ -121,7 +122,7 @@ internal static class BenchCommand
                         keys.Name,
                         keyCount,
                         benchWorkload == BenchWorkload.Put ? 0 : 1,
-                        1_000_000_000_000
+                        MaxKeys
                     ),
                     ReadPercent = reads.GetRequiredValue(session),
                     SkipsPreload = skipPreload.GetValue(session),
@@ -139,6 +140,7 @@ internal static class BenchCommand
     {
         if (options.Threads is { } threads)
         {
+            // Lower the minimum first, because the pool refuses a maximum below its minimum.
             ThreadPool.SetMinThreads(1, 1);
             ThreadPool.SetMaxThreads(threads, threads);
             ThreadPool.SetMinThreads(threads, threads);
@@ -176,10 +178,14 @@ internal static class BenchCommand
                 ? await VersionAsync(session, reachable[0], cancellationToken)
                 : null;
         var run = new BenchRun(options, session.Io.Error, cancellationToken);
-        if (options.NeedsPreload && await run.PreloadAsync() is var preload && preload.Succeeded < options.Keys)
+        if (options.NeedsPreload)
         {
-            session.Note("bench: the keys to read could not be written");
-            return preload.IsDenied ? ExitCode.Denied : ExitCode.Unavailable;
+            BenchStats preload = await run.PreloadAsync();
+            if (preload.Succeeded < options.Keys)
+            {
+                session.Note("bench: the keys to read could not be written");
+                return preload.IsDenied ? ExitCode.Denied : ExitCode.Unavailable;
+            }
         }
 
         List<BenchResult> results = [];
@@ -274,8 +280,14 @@ internal static class BenchCommand
     private static List<int> ParsePids(string text)
     {
         List<int> pids = ParseNumbers("--pids", text, int.MaxValue);
-        return pids.Find(pid => BenchRun.CpuTime(pid) is null) is > 0 and var missing
-            ? throw new UsageException($"--pids: there is no process {missing} on this machine")
-            : pids;
+        foreach (int pid in pids)
+        {
+            if (BenchRun.CpuTime(pid) is null)
+            {
+                throw new UsageException($"--pids: there is no process {pid} on this machine");
+            }
+        }
+
+        return pids;
     }
 }

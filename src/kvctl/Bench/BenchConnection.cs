@@ -37,6 +37,8 @@ internal abstract class BenchConnection : IDisposable
     {
         bool isEtcd = options.Target == BenchTarget.Etcd;
         int endpoints = options.Endpoints.Count;
+
+        // This divides and rounds up.
         int perEndpoint = 1 + ((clients - 1) / (ClientsPerEtcdConnection * endpoints));
         int count = isEtcd ? Math.Min(clients, Math.Min(perEndpoint * endpoints, MaxEtcdConnections)) : clients;
         return [.. Enumerable.Range(0, count).Select(Open)];

@@ -54,8 +54,8 @@ internal static class BenchReport
 
     public static string ToJson(BenchOptions options, string? serverVersion, IReadOnlyList<BenchResult> results) =>
         Json.Serialize(
-            new(
-                Version,
+            new BenchOutput(
+                Kvctl: Version,
                 options.Target.ToString().ToLowerInvariant(),
                 serverVersion,
                 options.Workload.ToString().ToLowerInvariant(),
@@ -108,8 +108,8 @@ internal static class BenchReport
             result.Stats.Operations,
             Math.Round(result.PerSecond, 1),
             LatenciesMs(result.Latencies),
-            isMixed ? LatenciesMs(result.Stats.Reads) : null,
-            isMixed ? LatenciesMs(result.Stats.Writes) : null,
+            ReadLatencyMs: isMixed ? LatenciesMs(result.Stats.Reads) : null,
+            WriteLatencyMs: isMixed ? LatenciesMs(result.Stats.Writes) : null,
             result.Stats.Errors,
             Round(result.PerOperation(result.GeneratorCpu)),
             Round(result.ServerPerOperation),

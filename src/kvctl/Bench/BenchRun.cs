@@ -132,13 +132,14 @@ internal sealed class BenchRun(BenchOptions options, TextWriter progress, Cancel
         async Task RunClientAsync(int client)
         {
             var source = new RequestGenerator(options, client, sequence);
-            while (
-                !abort.IsCancellationRequested
-                && source.Next() is { } request
-                && Stopwatch.GetTimestamp() is var began
-                && began < until
-            )
+            while (!abort.IsCancellationRequested && source.Next() is { } request)
             {
+                long began = Stopwatch.GetTimestamp();
+                if (began >= until)
+                {
+                    break;
+                }
+
                 string? error = await connections[client % connections.Length].SendAsync(request, abort);
                 stats.Record(isWrite: request.Value is not null, began, error);
                 if (error is null)
@@ -158,8 +159,14 @@ internal sealed class BenchRun(BenchOptions options, TextWriter progress, Cancel
     /// </summary>
     private async Task ShowProgressAsync(long until, BenchStats stats, int clients, string phase)
     {
-        while (!cancellationToken.IsCancellationRequested && Stopwatch.GetTimestamp() is var began && began < until)
+        while (!cancellationToken.IsCancellationRequested)
         {
+            long began = Stopwatch.GetTimestamp();
+            if (began >= until)
+            {
+                break;
+            }
+
             long succeeded = stats.Succeeded;
             double delayMs = Math.Min(
                 Stopwatch.GetElapsedTime(began, until).TotalMilliseconds,
@@ -167,7 +174,8 @@ internal sealed class BenchRun(BenchOptions options, TextWriter progress, Cancel
             );
             await Task.Delay((int)Math.Ceiling(delayMs), cancellationToken)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            if (Stopwatch.GetElapsedTime(began) is var elapsed && elapsed > ProgressPeriod / 2)
+            TimeSpan elapsed = Stopwatch.GetElapsedTime(began);
+            if (elapsed > ProgressPeriod / 2)
             {
                 double rate = (stats.Succeeded - succeeded) / elapsed.TotalSeconds;
                 progress.WriteLine($"{clients, 5} clients  {phase}  {rate, 9:0} ops/s  {stats.Failed} errors");

@@ -28,8 +28,7 @@ internal sealed class BenchStats(long from, long until)
     public LatencyHistogram Writes { get; } = new();
 
     /// <summary>
-    /// Successful requests that ended during the measurement. The throughput is computed from the number of successful
-    /// requests.
+    /// Successful requests that ended during the measurement. The throughput is computed from these.
     /// </summary>
     public long Operations { get; private set; }
 
@@ -41,8 +40,10 @@ internal sealed class BenchStats(long from, long until)
         Errors.Keys.Any(label => label.Split(' ')[0] is "401" or "403" or "Unauthenticated" or "PermissionDenied");
 
     /// <summary>Records a request that has just ended.</summary>
-    /// <param name="began">When the request was sent.</param>
-    /// <param name="error">Null on success.</param>
+    /// <param name="began">The <see cref="Stopwatch"/> timestamp at which the request was sent.</param>
+    /// <param name="error">
+    /// The failure's label, which begins with its HTTP or gRPC status if it has one; null on success.
+    /// </param>
     public void Record(bool isWrite, long began, string? error)
     {
         long ended = Stopwatch.GetTimestamp();

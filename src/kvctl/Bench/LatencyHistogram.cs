@@ -5,7 +5,10 @@ namespace RaftStore.Kvctl.Bench;
 /// <summary>
 /// Counts latencies in logarithmic buckets. A percentile is at most 1/128 (0.8 %) too high. The histogram takes 37 KiB.
 /// </summary>
-/// <remarks>Not thread-safe.</remarks>
+/// <remarks>
+/// As in HdrHistogram, each power of two is divided into 128 equal sub-buckets: a value's bucket is chosen by its eight
+/// highest significant bits. Not thread-safe.
+/// </remarks>
 internal sealed class LatencyHistogram
 {
     private const int SubBucketBits = 7;
@@ -66,10 +69,12 @@ internal sealed class LatencyHistogram
 
     private static int IndexOf(long value)
     {
-        int shift = Math.Max(0, 63 - BitOperations.LeadingZeroCount((ulong)value | 1) - SubBucketBits);
+        int highestBit = BitOperations.Log2((ulong)value);
+        int shift = Math.Max(0, highestBit - SubBucketBits);
         return (shift << SubBucketBits) + (int)(value >> shift);
     }
 
+    /// <summary>The largest value that falls into a bucket.</summary>
     private static long UpperEdge(int index)
     {
         int shift = Math.Max(0, (index >> SubBucketBits) - 1);

@@ -70,5 +70,9 @@ internal sealed class KeyNumberAllocator(long first, long end)
         new(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() * 100_000, long.MaxValue);
 
     /// <summary>The next key number; null if there are no more.</summary>
-    public long? Take() => Interlocked.Increment(ref _next) - 1 is var taken && taken < end ? taken : null;
+    public long? Take()
+    {
+        long taken = Interlocked.Increment(ref _next) - 1;
+        return taken < end ? taken : null;
+    }
 }

@@ -39,6 +39,8 @@ internal static class ChaosCommand
         SetAction(command, (session, nodes, plan) =>
         {
             string[] words = session.Parsed.GetValue(groups)!;
+
+            // Looking up all groups together refuses a node that is in two of them.
             nodes.FindAll(words);
             IReadOnlyList<ChaosNode>[] parts = [.. words.Select(word => nodes.FindAll([word]))];
             if (Array.Exists(parts, part => part.Count == 0))
@@ -77,19 +79,17 @@ internal static class ChaosCommand
         SetAction(command, (session, nodes, plan) =>
         {
             string name = zone.GetValue(session);
-            ILookup<bool, ChaosNode> isInside = nodes.All.ToLookup(node => node.Zone == name);
-            if (isInside.Count < 2)
+            ChaosNode[] inside = [.. nodes.All.Where(node => node.Zone == name)];
+            ChaosNode[] outside = [.. nodes.All.Where(node => node.Zone != name)];
+            if (inside.Length == 0 || outside.Length == 0)
             {
                 throw new UsageException(
-                    $"{(isInside.Contains(true) ? "every" : "no")} node is in zone '{name}'; kvctl status shows the zones"
+                    $"{(inside.Length > 0 ? "every" : "no")} node is in zone '{name}'; kvctl status shows the zones"
                 );
             }
 
-            plan.Partition([
-                [.. isInside[true]],
-                [.. isInside[false]],
-            ]);
-            return $"zone {name} ({Names(isInside[true])}) is cut from all others";
+            plan.Partition([inside, outside]);
+            return $"zone {name} ({Names(inside)}) is cut from all others";
         });
         return command;
     }
@@ -125,7 +125,7 @@ internal static class ChaosCommand
         int DelayMs(Session session) => Milliseconds(delay.GetValue(session), ChaosPlan.MaxDelay, "60s");
         SetAction(
             command,
-            session => DelayMs(session),
+            validate: session => DelayMs(session),
             (session, nodes, plan) =>
             {
                 int delayMs = DelayMs(session);
@@ -161,7 +161,7 @@ internal static class ChaosCommand
         int StallMs(Session session) => Milliseconds(session.Parsed.GetValue(stall)!, ChaosPlan.MaxLogStall, "10m");
         SetAction(
             command,
-            session => StallMs(session),
+            validate: session => StallMs(session),
             (session, nodes, plan) =>
             {
                 ChaosNode one = nodes.Find(node.GetValue(session));
@@ -178,10 +178,10 @@ internal static class ChaosCommand
         var node = new TextArgument("NODE", ChaosNodes.Help);
         var factor = new TextArgument("FACTOR", "The speed of its clock, from 0.1 to 10. 1 is normal.");
         var command = new Command("skew", "Makes a node's clock fast or slow.") { node, factor };
-        double ClockFactor(Session session) => Factor(factor.GetValue(session));
+        double ClockFactor(Session session) => ParseFactor(factor.GetValue(session));
         SetAction(
             command,
-            session => ClockFactor(session),
+            validate: session => ClockFactor(session),
             (session, nodes, plan) =>
             {
                 ChaosNode one = nodes.Find(node.GetValue(session));
@@ -272,22 +272,29 @@ internal static class ChaosCommand
     private static int Milliseconds(string text, TimeSpan max, string maxText)
     {
         TimeSpan time = Durations.Parse("DURATION", text);
-        return time <= max
-            ? (int)time.TotalMilliseconds
-            : throw new UsageException($"DURATION '{text}' is not between 1ms and {maxText}");
+        if (time > max)
+        {
+            throw new UsageException($"DURATION '{text}' is not between 1ms and {maxText}");
+        }
+
+        return (int)time.TotalMilliseconds;
     }
 
-    private static double Factor(string text) =>
-        double.TryParse(
-            text,
-            NumberStyles.AllowLeadingSign | NumberStyles.AllowDecimalPoint,
-            CultureInfo.InvariantCulture,
-            out double factor
-        ) && factor is >= NodeClock.MinFactor and <= NodeClock.MaxFactor
-            ? factor
-            : throw new UsageException(
-                $"FACTOR '{text}' is not a number between {NodeClock.MinFactor} and {NodeClock.MaxFactor}"
-            );
+    private static double ParseFactor(string text)
+    {
+        const NumberStyles Styles = NumberStyles.AllowLeadingSign | NumberStyles.AllowDecimalPoint;
+        if (
+            double.TryParse(text, Styles, CultureInfo.InvariantCulture, out double factor)
+            && factor is >= NodeClock.MinFactor and <= NodeClock.MaxFactor
+        )
+        {
+            return factor;
+        }
+
+        throw new UsageException(
+            $"FACTOR '{text}' is not a number between {NodeClock.MinFactor} and {NodeClock.MaxFactor}"
+        );
+    }
 
     private static void RequireOthers(ChaosNodes nodes, string consequence)
     {

@@ -11,9 +11,11 @@ internal sealed class ChaosPlan
     /// <summary>The maximum log write delay that can be injected (docs/http-api.md).</summary>
     public static readonly TimeSpan MaxLogStall = TimeSpan.FromMinutes(10);
 
+    /// <summary>For each node, by name: the peers to which and from which it must drop messages.</summary>
     private readonly SortedDictionary<string, (ChaosNode Node, List<string> To, List<string> From)> _drops = new(
         StringComparer.Ordinal
     );
+
     private readonly List<(ChaosNode From, ChaosNode To)> _cuts = [];
     private readonly List<(ChaosNode Node, FaultChange Change)> _nodeFaults = [];
 
@@ -24,8 +26,8 @@ internal sealed class ChaosPlan
     public void Cut(ChaosNode from, ChaosNode to)
     {
         _cuts.Add((from, to));
-        Of(from).To.Add(to.Name);
-        Of(to).From.Add(from.Name);
+        DropsOf(from).To.Add(to.Name);
+        DropsOf(to).From.Add(from.Name);
     }
 
     /// <summary>Drops all messages between different groups.</summary>
@@ -80,28 +82,35 @@ internal sealed class ChaosPlan
             .Zip(problems)
             .Where(done => done.Second is not null)
             .ToDictionary(done => done.First.Node, done => done.Second!);
-        (ChaosNode From, ChaosNode To)[] open =
+
+        // A cut is set on both of its nodes, so it has failed only if both requests have failed.
+        (ChaosNode From, ChaosNode To)[] failedCuts =
         [
             .. _cuts.Where(cut => errors.ContainsKey(cut.From) && errors.ContainsKey(cut.To)),
         ];
-        IEnumerable<ChaosNode> failed = _nodeFaults
+        IEnumerable<ChaosNode> failedNodes = _nodeFaults
             .Select(request => request.Node)
             .Where(errors.ContainsKey)
-            .Concat(open.SelectMany(cut => new[] { cut.From, cut.To }));
+            .Concat(failedCuts.SelectMany(cut => new[] { cut.From, cut.To }))
+            .Distinct();
+
+        // Nodes with the same error share one message.
+        List<string> failures =
+        [
+            .. failedNodes
+                .GroupBy(node => errors[node], node => node.Name)
+                .Select(group => $"{string.Join(", ", group)}: {group.Key}"),
+        ];
         bool isAnyDone = problems.Any(problem => problem is null);
-        return (
-            [
-                .. failed
-                    .Distinct()
-                    .GroupBy(node => errors[node], node => node.Name)
-                    .Select(group => $"{string.Join(", ", group)}: {group.Key}"),
-                .. isAnyDone ? open.Select(cut => $"messages from {cut.From.Name} to {cut.To.Name} are not cut") : [],
-            ],
-            isAnyDone
-        );
+        if (isAnyDone)
+        {
+            failures.AddRange(failedCuts.Select(cut => $"messages from {cut.From.Name} to {cut.To.Name} are not cut"));
+        }
+
+        return (failures, isAnyDone);
     }
 
-    private (ChaosNode Node, List<string> To, List<string> From) Of(ChaosNode node)
+    private (ChaosNode Node, List<string> To, List<string> From) DropsOf(ChaosNode node)
     {
         if (!_drops.TryGetValue(node.Name, out (ChaosNode, List<string>, List<string>) drops))
         {

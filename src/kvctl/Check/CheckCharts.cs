@@ -3,18 +3,27 @@ using RaftStore.Verification.Pages;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>Draws throughput, latency, leaders and faults on one time axis.</summary>
+/// <summary>Draws the throughput, latency, leaders and faults of a check as SVG charts on one time axis.</summary>
+/// <remarks>
+/// From top to bottom: throughput, latency, a row for the leaders, and a row for each kind of fault. Coordinates are in
+/// pixels from the top left corner. Small numbers that are added to a coordinate are margins.
+/// </remarks>
 internal sealed class CheckCharts
 {
     private const int MaxBuckets = 240;
+
+    // The plot area. Labels go to the left of it.
     private const double Left = 62;
     private const double Width = 1060;
     private const double RateTop = 26;
     private const double RateHeight = 150;
     private const double LatencyTop = 214;
     private const double LatencyHeight = 130;
-    private const double LowerTop = 372;
-    private const double Row = 22;
+    private const double RowsTop = 372;
+    private const double RowHeight = 22;
+
+    private const int MaxAxisSteps = 14;
+    private static readonly double[] AxisStepsSeconds = [1, 2, 5, 10, 20, 30, 60, 120, 300, 600, 1800, 3600, 7200];
 
     private readonly CheckSummary _summary;
     private readonly long _bucketUs;
@@ -25,10 +34,10 @@ internal sealed class CheckCharts
         _summary = summary;
         long second = CheckRun.UnitsPerSecond;
         long length = Math.Max(second, summary.DurationUs);
-        _bucketUs = Math.Max(
-            second / 2,
-            ((length / MaxBuckets / second) + (length > MaxBuckets * second ? 1 : 0)) * second
-        );
+
+        // A bucket lasts half a second, or whole seconds if the run is longer than MaxBuckets seconds.
+        long bucketSeconds = (length / MaxBuckets / second) + (length > MaxBuckets * second ? 1 : 0);
+        _bucketUs = Math.Max(second / 2, bucketSeconds * second);
         _buckets = new TimeBucket[(int)((length + _bucketUs - 1) / _bucketUs)];
         for (int i = 0; i < _buckets.Length; i++)
         {
@@ -48,8 +57,8 @@ internal sealed class CheckCharts
     {
         FaultKind[] kinds = [.. _summary.Faults.Select(fault => fault.Kind).Distinct().Order()];
         int leaderRows = _summary.Leaders.Count > 0 ? 1 : 0;
-        double faultTop = LowerTop + (leaderRows * Row);
-        double bottom = faultTop + (kinds.Length * Row);
+        double faultTop = RowsTop + (leaderRows * RowHeight);
+        double bottom = faultTop + (kinds.Length * RowHeight);
         StringBuilder svg = new();
         svg.Append(
             $"<svg class=\"chart\" viewBox=\"0 0 {Left + Width + 24} {bottom + 26}\" width=\"100%\" role=\"img\" aria-label=\"Operations, latency, leaders "
@@ -75,9 +84,7 @@ internal sealed class CheckCharts
     private void DrawAxis(StringBuilder svg, double bottom)
     {
         double seconds = _summary.DurationUs / (double)CheckRun.UnitsPerSecond;
-        double step = new double[] { 1, 2, 5, 10, 20, 30, 60, 120, 300, 600, 1800, 3600, 7200 }.First(step =>
-            seconds / step <= 14 || step >= 7200
-        );
+        double step = AxisStepsSeconds.FirstOrDefault(step => seconds / step <= MaxAxisSteps, AxisStepsSeconds[^1]);
         for (double at = 0; at <= seconds; at += step)
         {
             double x = X((long)(at * CheckRun.UnitsPerSecond));
@@ -91,8 +98,11 @@ internal sealed class CheckCharts
     private void DrawRate(StringBuilder svg)
     {
         double perSecond = CheckRun.UnitsPerSecond / (double)_bucketUs;
-        double step = RoundStep(_buckets.Max(bucket => bucket.Total) * perSecond / 3);
-        double max = Math.Max(step, Math.Ceiling(_buckets.Max(bucket => bucket.Total) * perSecond / step) * step);
+        double peak = _buckets.Max(bucket => bucket.Total) * perSecond;
+
+        // The grid has at most three steps, each a round number.
+        double step = RoundStep(peak / 3);
+        double max = Math.Max(step, Math.Ceiling(peak / step) * step);
         svg.Append($"<text x=\"{Left}\" y=\"14\" class=\"tag\">Operations per second</text>");
         Grid(
             svg,
@@ -143,6 +153,7 @@ internal sealed class CheckCharts
 
     private void DrawLatency(StringBuilder svg)
     {
+        // The scale is logarithmic. It starts at 100 µs, and reaches at least 10 ms.
         const double LowestUs = 100;
         double highest = Math.Max(10_000, _buckets.Max(bucket => bucket.Percentile(0.99)));
         double decades = Math.Ceiling(Math.Log10(highest / LowestUs));
@@ -168,19 +179,19 @@ internal sealed class CheckCharts
         foreach ((double share, string color) in new[] { (0.5, "var(--ok)"), (0.99, "var(--p99)") })
         {
             StringBuilder path = new();
-            bool isOpen = false;
+            bool continuesLine = false;
             for (int i = 0; i < _buckets.Length; i++)
             {
                 if (_buckets[i].Ok == 0)
                 {
-                    isOpen = false;
+                    continuesLine = false;
                     continue;
                 }
 
                 path.Append(
-                    $"{(isOpen ? 'L' : 'M')}{N(Left + ((i + 0.5) * Width / _buckets.Length))} {N(Y(_buckets[i].Percentile(share)))}"
+                    $"{(continuesLine ? 'L' : 'M')}{N(Left + ((i + 0.5) * Width / _buckets.Length))} {N(Y(_buckets[i].Percentile(share)))}"
                 );
-                isOpen = true;
+                continuesLine = true;
             }
 
             svg.Append(
@@ -200,27 +211,29 @@ internal sealed class CheckCharts
                 1,
                 X(i + 1 < _summary.Leaders.Count ? _summary.Leaders[i + 1].FromUs : _summary.DurationUs) - from - 1.5
             );
+
+            // Three shades tell the leaders apart.
             string opacity = N(1 - (Array.IndexOf(names, led.Leader) % 3 * 0.25));
             svg.Append(
                 $"<g><title>{Html.Escape(led.Leader)} leads term {led.Term} from {led.FromUs / 1e6:0.0} s</title><rect fill=\"var(--leader)\" "
-                    + $"opacity=\"{opacity}\" rx=\"3\" x=\"{N(from)}\" y=\"{N(LowerTop + 3)}\" width=\"{N(width)}\" height=\"{Row - 6}\"/>"
+                    + $"opacity=\"{opacity}\" rx=\"3\" x=\"{N(from)}\" y=\"{N(RowsTop + 3)}\" width=\"{N(width)}\" height=\"{RowHeight - 6}\"/>"
             );
-            AppendInside(svg, led.Leader, from, width, LowerTop);
+            AppendInside(svg, led.Leader, from, width, RowsTop);
             svg.Append("</g>");
         }
 
-        AppendRowName(svg, _summary.Leaders.Count > 0 ? "leader" : string.Empty, LowerTop);
+        AppendRowName(svg, _summary.Leaders.Count > 0 ? "leader" : string.Empty, RowsTop);
     }
 
     private void DrawFaults(StringBuilder svg, FaultKind[] kinds, double top)
     {
         foreach (FaultInterval fault in _summary.Faults)
         {
-            double y = top + (Array.IndexOf(kinds, fault.Kind) * Row);
+            double y = top + (Array.IndexOf(kinds, fault.Kind) * RowHeight);
             double width = Math.Max(3, X(fault.ToUs) - X(fault.FromUs));
             svg.Append(
                 $"<g><title>{Html.Escape($"{Name(fault.Kind)} {fault.What}, {fault.FromUs / 1e6:0.0} s to {fault.ToUs / 1e6:0.0} s")}</title><rect "
-                    + $"fill=\"var(--fault)\" rx=\"3\" x=\"{N(X(fault.FromUs))}\" y=\"{N(y + 3)}\" width=\"{N(width)}\" height=\"{Row - 6}\"/>"
+                    + $"fill=\"var(--fault)\" rx=\"3\" x=\"{N(X(fault.FromUs))}\" y=\"{N(y + 3)}\" width=\"{N(width)}\" height=\"{RowHeight - 6}\"/>"
             );
             AppendInside(svg, fault.What, X(fault.FromUs), width, y);
             svg.Append("</g>");
@@ -228,15 +241,18 @@ internal sealed class CheckCharts
 
         for (int i = 0; i < kinds.Length; i++)
         {
-            AppendRowName(svg, Name(kinds[i]), top + (i * Row));
+            AppendRowName(svg, Name(kinds[i]), top + (i * RowHeight));
         }
 
         svg.Append('\n');
     }
 
+    /// <summary>Writes a label inside a bar, if it fits.</summary>
     private static void AppendInside(StringBuilder svg, string text, double x, double width, double y)
     {
-        if (width > (text.Length * 6.4) + 8)
+        const double CharacterWidth = 6.4;
+        const double Padding = 8;
+        if (width > (text.Length * CharacterWidth) + Padding)
         {
             svg.Append($"<text class=\"in\" x=\"{N(x + 5)}\" y=\"{N(y + 15)}\">{Html.Escape(text)}</text>");
         }
@@ -252,6 +268,7 @@ internal sealed class CheckCharts
         return new[] { 1.0, 2, 5, 10 }.First(factor => factor * power >= min || factor >= 10) * power;
     }
 
+    /// <summary>Draws a labelled horizontal line for each mark, at the mark's share of the height.</summary>
     private static void Grid(StringBuilder svg, double top, double height, (double Share, string Label)[] marks)
     {
         foreach ((double share, string label) in marks)
@@ -274,11 +291,14 @@ internal sealed class CheckCharts
             _ => $"{N(us)} µs",
         };
 
+    /// <summary>Formats a number for SVG.</summary>
     private static string N(double value) => Html.Number(value);
 
+    /// <summary>The x coordinate of a time, which is given in microseconds since the run began.</summary>
     private double X(long us) =>
         Left + (Width * Math.Clamp(us / (double)Math.Max(1, _bucketUs * _buckets.Length), 0, 1));
 
+    /// <summary>The outcomes and latencies of the operations that ended in one slice of the time axis.</summary>
     private sealed class TimeBucket
     {
         private readonly List<long> _latencies = [];

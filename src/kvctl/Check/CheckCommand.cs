@@ -103,16 +103,12 @@ internal static class CheckCommand
                 Prefix = $"check/{DateTime.UtcNow:yyyyMMddHHmmss}-{Random.Shared.Next(0x10000):x4}/",
                 CommandLine = "kvctl " + string.Join(' ', session.Parsed.Tokens.Select(token => token.Value)),
             };
-            return RunAsync(
-                session,
-                checkOptions.NeedsScript
-                    ? checkOptions with
-                    {
-                        ScriptPath = FindScript(session.Parsed.GetValue(script)!),
-                    }
-                    : checkOptions,
-                cancellationToken
-            );
+            if (checkOptions.NeedsScript)
+            {
+                checkOptions = checkOptions with { ScriptPath = FindScript(session.Parsed.GetValue(script)!) };
+            }
+
+            return RunAsync(session, checkOptions, cancellationToken);
         });
         return command;
     }
@@ -208,9 +204,12 @@ internal static class CheckCommand
             }
         }
 
-        return nodes.Count > 0
-            ? new CheckMembers(nodes, skipped)
-            : throw new UsageException("no member's client address is known");
+        if (nodes.Count == 0)
+        {
+            throw new UsageException("no member's client address is known");
+        }
+
+        return new CheckMembers(nodes, skipped);
     }
 
     /// <summary>

@@ -8,7 +8,8 @@ namespace RaftStore.Kvctl.Check;
 /// <summary>Reports the result of a run as a page, as text, or as JSON.</summary>
 internal static class CheckReport
 {
-    private const int MaxFaults = 200;
+    /// <summary>The most rows in the table of leaders and in the table of faults.</summary>
+    private const int MaxTableRows = 200;
 
     private const string Definition =
         "Linearizable means: the cluster behaved like a single machine that handles one request at a time. Every read saw all "
@@ -53,7 +54,7 @@ internal static class CheckReport
         AppendLeaders(body, summary);
         AppendFaults(body, summary);
         AppendStates(body, summary);
-        AppendHow(body, summary);
+        AppendHowItWasRun(body, summary);
         return HistoryPage.Frame($"RaftStore check: {Headline(summary)}", body.ToString());
     }
 
@@ -94,14 +95,14 @@ internal static class CheckReport
                 summary.Verdict,
                 Operations: summary.History.Count,
                 Answered: summary.CountOf(OperationOutcome.Ok),
-                summary.CountOf(OperationOutcome.NotApplied),
-                summary.CountOf(OperationOutcome.Unknown),
+                NotApplied: summary.CountOf(OperationOutcome.NotApplied),
+                Unknown: summary.CountOf(OperationOutcome.Unknown),
                 summary.Result.Keys,
                 DrivenMs: summary.DurationUs / 1000,
                 LongestWithoutWriteMs: (summary.LongestGap.ToUs - summary.LongestGap.FromUs) / 1000,
                 CheckMs: (long)summary.Result.Elapsed.TotalMilliseconds,
-                summary.Faults.Count,
-                summary.Leaders.Select(led => new LeaderOutput(led.Leader, led.Term, led.FromUs / 1000)),
+                Faults: summary.Faults.Count,
+                Leaders: summary.Leaders.Select(led => new LeaderOutput(led.Leader, led.Term, led.FromUs / 1000)),
                 summary.Options.Seed,
                 StateHash: Json.Element(json =>
                 {
@@ -156,6 +157,7 @@ internal static class CheckReport
             _ => throw new ArgumentOutOfRangeException(nameof(summary), summary.Verdict, null),
         };
 
+    /// <summary>The key figures that follow the headline, on the page and in the text.</summary>
     private static IEnumerable<(string Value, string Label)> Facts(CheckSummary summary)
     {
         int succeeded = summary.CountOf(OperationOutcome.Ok);
@@ -239,6 +241,7 @@ internal static class CheckReport
         }
     }
 
+    /// <summary>The CSS classes that color the verdict.</summary>
     private static string VerdictClasses(CheckSummary summary)
     {
         if (summary.IsSuccess)
@@ -269,18 +272,20 @@ internal static class CheckReport
                     .Select(operation => operation.CompletedAt - operation.InvokedAt)
                     .Order(),
             ];
-            string At(double share) =>
+            string Percentile(double share) =>
                 latencies.Length == 0
                     ? ""
                     : $"{latencies[(int)Math.Min(latencies.Length - 1, latencies.Length * share)] / 1000.0:0.0} ms";
-            int refused = group.Count(operation =>
+            int conditionNotMet = group.Count(operation =>
                 operation.Outcome == OperationOutcome.Ok && operation.IsWrite && !operation.Changed
             );
             body.Append(
-                $"<tr><td>{group.Key}</td><td class=\"n\">{Number(latencies.Length)}</td><td class=\"n\">{(refused > 0 ? Number(refused) : "")}</td><td "
+                $"<tr><td>{group.Key}</td><td class=\"n\">{Number(latencies.Length)}</td><td "
+                    + $"class=\"n\">{(conditionNotMet > 0 ? Number(conditionNotMet) : "")}</td><td "
                     + $"class=\"n\">{Number(group.Count(operation => operation.Outcome == OperationOutcome.NotApplied))}</td><td "
-                    + $"class=\"n\">{Number(group.Count(operation => operation.Outcome == OperationOutcome.Unknown))}</td><td class=\"n\">{At(0.5)}</td><td "
-                    + $"class=\"n\">{At(0.99)}</td></tr>"
+                    + $"class=\"n\">{Number(group.Count(operation => operation.Outcome == OperationOutcome.Unknown))}</td><td "
+                    + $"class=\"n\">{Percentile(0.5)}</td><td "
+                    + $"class=\"n\">{Percentile(0.99)}</td></tr>"
             );
         }
 
@@ -311,7 +316,7 @@ internal static class CheckReport
         body.Append(
             "<section><h2>Leaders</h2><div class=\"scroll\"><table><tr><th>leader</th><th class=\"n\">term</th><th class=\"n\">since</th></tr>"
         );
-        foreach (LeaderTerm led in summary.Leaders.Take(MaxFaults))
+        foreach (LeaderTerm led in summary.Leaders.Take(MaxTableRows))
         {
             body.Append(
                 $"<tr><td>{Html.Escape(led.Leader)}</td><td class=\"n\">{led.Term}</td><td class=\"n\">{led.FromUs / 1e6:0.0} s</td></tr>"
@@ -332,7 +337,7 @@ internal static class CheckReport
             "<section><h2>Faults</h2><div class=\"scroll\"><table><tr><th>fault</th><th>nodes</th><th "
                 + "class=\"n\">from</th><th class=\"n\">to</th></tr>"
         );
-        foreach (FaultInterval fault in summary.Faults.Take(MaxFaults))
+        foreach (FaultInterval fault in summary.Faults.Take(MaxTableRows))
         {
             body.Append(
                 $"<tr><td>{fault.Kind.ToString().ToLowerInvariant()}</td><td>{Html.Escape(fault.What)}</td><td class=\"n\">{fault.FromUs / 1e6:0.0} "
@@ -342,8 +347,8 @@ internal static class CheckReport
 
         body.Append("</table></div>");
         body.Append(
-                summary.Faults.Count > MaxFaults
-                    ? $"<p class=\"soft\">And {summary.Faults.Count - MaxFaults} more.</p>"
+                summary.Faults.Count > MaxTableRows
+                    ? $"<p class=\"soft\">And {summary.Faults.Count - MaxTableRows} more.</p>"
                     : string.Empty
             )
             .Append("</section>\n");
@@ -365,7 +370,7 @@ internal static class CheckReport
         body.Append("</table></div></section>\n");
     }
 
-    private static void AppendHow(StringBuilder body, CheckSummary summary)
+    private static void AppendHowItWasRun(StringBuilder body, CheckSummary summary)
     {
         CheckRunOptions options = summary.Options;
         body.Append($"<section><h2>How it was run</h2><pre>{Html.Escape(options.CommandLine)}</pre>");

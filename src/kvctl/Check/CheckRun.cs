@@ -8,7 +8,9 @@ using RaftStore.Verification.Operations;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>Runs clients and faults, heals the faults, and checks the recorded history.</summary>
+/// <summary>
+/// One run of <c>kvctl check</c>: runs clients and faults, heals the faults, and checks the recorded history.
+/// </summary>
 internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMembers members)
 {
     /// <summary>The history's timestamps are in microseconds.</summary>
@@ -71,7 +73,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
         using FaultDriver faults = new(options, connections, session.Client, _clock, session.Io.Error);
         using WatchChecks watch = new(session, options.Prefix, members.Nodes);
         await watch.BeginAsync(cancellationToken);
-        long durationUs = await DriveAsync(load, workers, coordination, faults, cancellationToken);
+        long durationUs = await RunLoadAsync(load, workers, coordination, faults, cancellationToken);
 
         // Revoke the leases first: any open lease adds a log entry every second, and states can be compared only while
         // the log is idle.
@@ -144,7 +146,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
 
     /// <summary>Runs the clients and the faults for the requested time.</summary>
     /// <returns>The actual duration, in microseconds.</returns>
-    private async Task<long> DriveAsync(
+    private async Task<long> RunLoadAsync(
         CheckContext load,
         CheckWorker[] workers,
         CoordinationCheck coordination,
@@ -153,37 +155,39 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
     )
     {
         long durationUs = 0;
-        using var loadOver = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, faults.Aborted);
-        using var over = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        using var faultsOver = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        using var finished = new CancellationTokenSource();
-        load.OnFull = loadOver.Cancel;
+        using var endEarly = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, faults.Aborted);
+        using var stopClients = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        using var stopFaults = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        using var stopProgress = new CancellationTokenSource();
+        load.OnFull = endEarly.Cancel;
         _clock.Start();
-        Task progress = ShowProgressAsync(load, faults, finished.Token);
-        Task driving = Task.WhenAll(
-            workers.Select(worker => Task.Run(() => worker.RunAsync(over.Token), CancellationToken.None))
+        Task progress = ShowProgressAsync(load, faults, stopProgress.Token);
+        Task working = Task.WhenAll(
+            workers.Select(worker => Task.Run(() => worker.RunAsync(stopClients.Token), CancellationToken.None))
         );
-        Task coordinating = coordination.RunAsync(over.Token);
-        Task injecting = options.Faults.Count == 0 ? Task.CompletedTask : faults.RunAsync(faultsOver.Token);
+        Task coordinating = coordination.RunAsync(stopClients.Token);
+        Task injecting = options.Faults.Count == 0 ? Task.CompletedTask : faults.RunAsync(stopFaults.Token);
         try
         {
-            await CheckContext.DelayAsync(options.Duration, loadOver.Token);
+            await CheckContext.DelayAsync(options.Duration, endEarly.Token);
             durationUs = NodeConnection.NowUs(_clock);
         }
         finally
         {
             // Heal the faults before stopping the clients, so that the history includes the recovery.
-            await faultsOver.CancelAsync();
+            await stopFaults.CancelAsync();
             await injecting;
+
+            // The time for healing counts too, unless a full history has already stopped the clients.
             if (!load.IsFull)
             {
                 durationUs = NodeConnection.NowUs(_clock);
             }
 
-            await over.CancelAsync();
-            await Task.WhenAll(driving, coordinating);
+            await stopClients.CancelAsync();
+            await Task.WhenAll(working, coordinating);
             load.OnFull = null;
-            await finished.CancelAsync();
+            await stopProgress.CancelAsync();
             await progress;
         }
 

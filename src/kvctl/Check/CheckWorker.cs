@@ -6,10 +6,17 @@ namespace RaftStore.Kvctl.Check;
 /// <summary>
 /// One client of a check. Sends one request at a time to a random node, and records the responses. Not thread-safe.
 /// </summary>
+/// <remarks>
+/// It uses two kinds of keys. A register is one of a few keys that all clients write again and again. A member is a key
+/// that is created only once. Members are grouped into shards: prefixes that one list request reads.
+/// </remarks>
 internal sealed class CheckWorker(CheckRunOptions options, CheckContext load, int number)
 {
     private readonly Random _random = new(unchecked((options.Seed * 1_000_003) + number));
+
+    /// <summary>For each register, the mod revision that this client saw last. Conditional writes expect it.</summary>
     private readonly long[] _seenRevisions = new long[options.Keys];
+
     private long _newestRevision;
     private int _written;
 
@@ -89,6 +96,8 @@ internal sealed class CheckWorker(CheckRunOptions options, CheckContext load, in
     private Operation NextOperation(int key)
     {
         Operation put = NewOperation(OperationKind.Put, load.RegisterKey(key)) with { Value = NextValue() };
+
+        // The bounds are cumulative percentages: 30 % puts, 32 % gets, and so on.
         return _random.Next(100) switch
         {
             < 30 => put,
@@ -158,7 +167,12 @@ internal sealed class CheckContext(CheckRunOptions options, IReadOnlyList<NodeCo
         .. Enumerable.Range(0, options.Keys).Select(key => $"{options.Prefix}r/{key:000000}"),
     ];
     private int _members;
+
+    /// <summary>
+    /// How many turns the clients have taken. Each request needs one; see <see cref="TakeTurnAsync"/>.
+    /// </summary>
     private long _turns;
+
     private long _done;
     private long _notApplied;
     private long _unknown;
@@ -214,9 +228,14 @@ internal sealed class CheckContext(CheckRunOptions options, IReadOnlyList<NodeCo
     public async ValueTask<bool> TakeTurnAsync(CancellationToken stop)
     {
         long turn = Interlocked.Increment(ref _turns);
-        if (options.Rate > 0 && (turn * 1_000_000 / options.Rate) - NowUs is > 0 and long earlyUs)
+        if (options.Rate > 0)
         {
-            await DelayAsync(TimeSpan.FromMicroseconds(earlyUs), stop);
+            long dueUs = turn * CheckRun.UnitsPerSecond / options.Rate;
+            long earlyUs = dueUs - NowUs;
+            if (earlyUs > 0)
+            {
+                await DelayAsync(TimeSpan.FromMicroseconds(earlyUs), stop);
+            }
         }
 
         if (turn > options.MaxOperations)
@@ -227,18 +246,30 @@ internal sealed class CheckContext(CheckRunOptions options, IReadOnlyList<NodeCo
         return turn <= options.MaxOperations && !stop.IsCancellationRequested;
     }
 
+    /// <summary>A member key that no client has used yet.</summary>
     public string NextMember() => Member(Interlocked.Increment(ref _members) - 1);
 
+    /// <summary>A random key among the newest members, from at most two shards' worth of them.</summary>
     public string RecentMember(Random random) => Member(Math.Max(0, Members - 1 - random.Next(2 * ShardSize)));
 
+    /// <summary>The prefix of the newest shard, or of the one before it.</summary>
     public string RecentShard(Random random) => Shard(Math.Max(0, (Members / ShardSize) - random.Next(2)));
 
-    public void Count(Operation ended) =>
-        Interlocked.Increment(
-            ref ended.Outcome == OperationOutcome.Ok
-                ? ref _done
-                : ref ended.Outcome == OperationOutcome.Unknown ? ref _unknown : ref _notApplied
-        );
+    public void Count(Operation ended)
+    {
+        switch (ended.Outcome)
+        {
+            case OperationOutcome.Ok:
+                Interlocked.Increment(ref _done);
+                break;
+            case OperationOutcome.Unknown:
+                Interlocked.Increment(ref _unknown);
+                break;
+            default:
+                Interlocked.Increment(ref _notApplied);
+                break;
+        }
+    }
 
     private string Member(int number) => $"{Shard(number / ShardSize)}{number:0000000}";
 }

@@ -55,25 +55,27 @@ internal sealed class CoordinationCheck
         Lifetime[] leases = LifetimesOf<LeaseWorker>();
         Lifetime[] sessions = LifetimesOf<SessionWorker>();
         Lifetime[] holds = LifetimesOf<LockWorker>();
-        CoordinationCall[] ofQuota = [.. _clients.OfType<QuotaWorker>().SelectMany(client => client.Calls)];
-        int readings = ofQuota.Count(call => call.Quota is not null);
+        CoordinationCall[] quotaCalls = [.. _clients.OfType<QuotaWorker>().SelectMany(client => client.Calls)];
+        int readings = quotaCalls.Count(call => call.Quota is not null);
         IEnumerable<RuleViolation> violations = leases
             .Select(LeaseModel.Check)
             .Concat(sessions.Select(SessionModel.Check))
             .OfType<RuleViolation>()
             .Concat(LockModel.Check(holds).Reverse())
-            .Concat(QuotaModel.Check(_quotaBytes, ofQuota));
-        IGrouping<long, CoordinationCall>[] tries =
+            .Concat(QuotaModel.Check(_quotaBytes, quotaCalls));
+
+        // One group for each acknowledged session write, with all attempts to send it.
+        IGrouping<long, CoordinationCall>[] sessionWrites =
         [
             .. sessions
                 .SelectMany(session => Writes(session).GroupBy(write => write.Sequence))
-                .Where(same => same.Any(write => write.IsDone)),
+                .Where(attempts => attempts.Any(write => write.IsDone)),
         ];
         int etcdHolds = _clients.OfType<LockWorker>().Sum(client => client.EtcdGrants);
         (string Name, int Count)[] kinds =
         [
             ("leases", leases.Length),
-            ("sessions", tries.Length),
+            ("sessions", sessionWrites.Length),
             ("locks", holds.Length),
             ("locks through etcd's API", etcdHolds),
             ("quotas", readings),
@@ -83,12 +85,12 @@ internal sealed class CoordinationCheck
             [
                 ("leases", "leases", leases.Length),
                 ("leasesExpired", "leases that expired", leases.Count(HasExpired)),
-                ("sessionWrites", "session writes", tries.Length),
+                ("sessionWrites", "session writes", sessionWrites.Length),
                 (
                     "sessionWritesRetried",
                     "session writes retried after no response",
-                    tries.Count(same =>
-                        same.TakeWhile(write => !write.IsDone).Any(write => write.Outcome == CallOutcome.Unknown)
+                    sessionWrites.Count(attempts =>
+                        attempts.TakeWhile(write => !write.IsDone).Any(write => write.Outcome == CallOutcome.Unknown)
                     )
                 ),
                 ("lockGrants", "lock grants", holds.Length),
@@ -102,18 +104,19 @@ internal sealed class CoordinationCheck
                 (
                     "quotaWrites",
                     "writes within a quota",
-                    ofQuota.Count(call => call is { Kind: CallKind.Write, IsDone: true })
+                    quotaCalls.Count(call => call is { Kind: CallKind.Write, IsDone: true })
                 ),
                 (
                     "quotaWritesRefused",
                     "writes refused by a quota",
-                    ofQuota.Count(call => call.Outcome == CallOutcome.Gone)
+                    quotaCalls.Count(call => call.Outcome == CallOutcome.Gone)
                 ),
             ],
             [.. kinds.Where(kind => kind.Count == 0).Select(kind => kind.Name)]
         );
     }
 
+    /// <summary>True if a request found the lease gone before its client had tried to revoke it.</summary>
     private static bool HasExpired(Lifetime lease) =>
         lease.Calls.FirstOrDefault(call => call.Kind == CallKind.Release || call.Outcome == CallOutcome.Gone)
             is { Outcome: CallOutcome.Gone };

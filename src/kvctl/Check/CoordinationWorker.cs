@@ -13,7 +13,7 @@ internal abstract class CoordinationWorker(CheckContext load, int seed)
     /// </summary>
     private static readonly TimeSpan RequestDelay = TimeSpan.FromMilliseconds(20);
 
-    private int _node;
+    private int _lastNodeIndex;
 
     /// <summary>The leases, sessions or locks that were granted to this client.</summary>
     public List<Lifetime> Lifetimes { get; } = [];
@@ -55,6 +55,7 @@ internal abstract class CoordinationWorker(CheckContext load, int seed)
         return calls;
     }
 
+    /// <summary>Asks for a new lease.</summary>
     protected Task<CoordinationCall> GrantAsync(int ttlMs, CancellationToken stop)
     {
         Request grant = new(CallKind.Grant, HttpMethod.Post, "/v1/leases", $$"""{"ttl":"{{ttlMs}}ms"}""")
@@ -152,9 +153,13 @@ internal abstract class CoordinationWorker(CheckContext load, int seed)
     /// </summary>
     private NodeConnection NextNode()
     {
-        IEnumerable<int> turns = Enumerable.Range(_node + 1, load.Nodes.Count).Select(turn => turn % load.Nodes.Count);
-        _node = turns.MinBy(node => load.Nodes[node].BackoffUntilUs > load.NowUs);
-        return load.Nodes[_node];
+        IEnumerable<int> turns = Enumerable
+            .Range(_lastNodeIndex + 1, load.Nodes.Count)
+            .Select(turn => turn % load.Nodes.Count);
+
+        // False sorts before true, so this is the first node that is not in backoff, or else the first node.
+        _lastNodeIndex = turns.MinBy(node => load.Nodes[node].BackoffUntilUs > load.NowUs);
+        return load.Nodes[_lastNodeIndex];
     }
 
     /// <summary>An HTTP request, and the way to interpret its response.</summary>

@@ -27,10 +27,16 @@ internal sealed class FaultDriver(
     private readonly CancellationTokenSource _aborted = new();
     private readonly Random _random = new(options.Seed);
     private readonly List<FaultInterval> _spans = [];
+
+    /// <summary>
+    /// How to heal each fault that is in place, newest first. <c>Undo</c> returns an error, or null on success. It is
+    /// retried unless <c>IsTriedOnce</c> is set.
+    /// </summary>
     private readonly Stack<(string What, bool IsTriedOnce, Func<Task<string?>> Undo)> _undo = new();
+
     private readonly List<string> _problems = [];
     private int _omittedProblems;
-    private int _lostZones;
+    private int _zoneFaultCount;
 
     /// <summary>Times the faults and the pauses between them.</summary>
     public TimeProvider Timers { get; init; } = TimeProvider.System;
@@ -70,10 +76,10 @@ internal sealed class FaultDriver(
         {
             while (!stop.IsCancellationRequested && Refusal is null)
             {
-                await PauseAsync(1500, 3500, stop);
+                await PauseAsync(fromMs: 1500, toMs: 3500, stop);
                 if (!stop.IsCancellationRequested)
                 {
-                    await DoAsync(options.Faults[_random.Next(options.Faults.Count)], stop);
+                    await InjectAndHealAsync(options.Faults[_random.Next(options.Faults.Count)], stop);
                 }
             }
         }
@@ -92,7 +98,7 @@ internal sealed class FaultDriver(
             string? error = await done.Undo();
             while (error is not null && !done.IsTriedOnce && clock.Elapsed < end)
             {
-                await Task.Delay(500);
+                await Task.Delay(millisecondsDelay: 500);
                 error = await done.Undo();
             }
 
@@ -103,7 +109,8 @@ internal sealed class FaultDriver(
         }
     }
 
-    private async Task DoAsync(FaultKind kind, CancellationToken stop)
+    /// <summary>Injects one fault, leaves it in place for a random time, heals it, and records it.</summary>
+    private async Task InjectAndHealAsync(FaultKind kind, CancellationToken stop)
     {
         (NodeConnection[] victims, NodeConnection[] others) = kind is FaultKind.Zone or FaultKind.ZoneKill
             ? NextZone()
@@ -122,17 +129,21 @@ internal sealed class FaultDriver(
             kind switch
             {
                 FaultKind.Flood => Task.FromResult(Array.ConvertAll(victims, StartFlood)),
-                FaultKind.Kill or FaultKind.Failover or FaultKind.ZoneKill => ScriptAsync(victims, "kill", "start"),
-                FaultKind.Pause => ScriptAsync(victims, "pause", "resume"),
+                FaultKind.Kill or FaultKind.Failover or FaultKind.ZoneKill => ScriptAsync(
+                    victims,
+                    "kill",
+                    undo: "start"
+                ),
+                FaultKind.Pause => ScriptAsync(victims, "pause", undo: "resume"),
                 FaultKind.Partition or FaultKind.Zone => InjectAsync([
                     .. victims.Select(node => (node, Drop(to: others, from: others))),
                     .. others.Select(node => (node, Drop(to: victims, from: victims))),
                 ]),
                 FaultKind.OneWay => InjectAsync([.. victims.Select(node => (node, Drop(to: others, from: [])))]),
                 FaultKind.Delay => InjectAsync([
-                    .. victims.Select(node => (node, Delay(others, _random.Next(20, 400)))),
+                    .. victims.Select(node => (node, Delay(others, delayMs: _random.Next(20, 400)))),
                 ]),
-                FaultKind.Grey => InjectAsync([(victims[0], Delay(others, _random.Next(100, 300)))]),
+                FaultKind.Grey => InjectAsync([(victims[0], Delay(others, delayMs: _random.Next(100, 300)))]),
                 FaultKind.Stall => InjectAsync([
                     .. victims.Select(node => (node, new FaultChange { StallLogMs = _random.Next(300, 2500) })),
                 ]),
@@ -156,7 +167,11 @@ internal sealed class FaultDriver(
             // A slow leader transfers leadership after about five seconds. The fault's duration is random, so that the
             // fault usually outlasts the leadership transfer, but sometimes ends before or during it.
             Task lasting =
-                kind == FaultKind.Grey ? PauseAsync(4500, 9000, pause.Token) : PauseAsync(1000, 5000, pause.Token);
+                kind == FaultKind.Grey
+                    ? PauseAsync(fromMs: 4500, toMs: 9000, pause.Token)
+                    : PauseAsync(fromMs: 1000, toMs: 5000, pause.Token);
+
+            // A reset is over at once, so it is repeated for as long as the fault lasts.
             while (
                 kind == FaultKind.Reset
                 && await Task.WhenAny(lasting, Task.Delay(ResetInterval, CancellationToken.None)) != lasting
@@ -198,6 +213,7 @@ internal sealed class FaultDriver(
             && nodes[0].Leaders?.All is [.., LeaderTerm newest]
         )
         {
+            // Move the leader to the front.
             shuffled = [.. shuffled.OrderBy(node => node.Node.Name != newest.Leader)];
         }
 
@@ -206,7 +222,7 @@ internal sealed class FaultDriver(
 
         // Learners, including read replicas, do not count towards a quorum. Killing or pausing learners in addition to
         // a minority of the voters still leaves a quorum.
-        NodeConnection[] more =
+        NodeConnection[] learners =
         [
             .. shuffled[count..]
                 .Where(node =>
@@ -215,7 +231,7 @@ internal sealed class FaultDriver(
         ];
         return kind == FaultKind.Reset
             ? (shuffled[..1], [.. shuffled.Skip(1).Take(1)])
-            : ([.. shuffled[..count], .. more], [.. shuffled[count..].Except(more)]);
+            : ([.. shuffled[..count], .. learners], [.. shuffled[count..].Except(learners)]);
     }
 
     // A connection reset does not need to be healed.
@@ -234,7 +250,7 @@ internal sealed class FaultDriver(
         [
             .. nodes.Where(node => node.Node.Zone is not null).GroupBy(node => node.Node.Zone),
         ];
-        NodeConnection[] victims = [.. zones[_lostZones++ % zones.Length]];
+        NodeConnection[] victims = [.. zones[_zoneFaultCount++ % zones.Length]];
         return (victims, [.. nodes.Except(victims)]);
     }
 
@@ -242,7 +258,7 @@ internal sealed class FaultDriver(
     {
         CancellationTokenSource stop = new();
         Task flooding = Task.Run(() => Flood.RunAsync(victim.Node, stop.Token));
-        _undo.Push(($"the flood of {victim.Node.Name}", true, StopAsync));
+        _undo.Push(($"the flood of {victim.Node.Name}", IsTriedOnce: true, StopAsync));
         return (victim.Node.Name, null);
 
         async Task<string?> StopAsync()
@@ -268,7 +284,7 @@ internal sealed class FaultDriver(
             {
                 // A failed injection may have taken partial effect, so it is undone too, but without retries.
                 _undo.Push(
-                    ($"{verb} {victim.Node.Name}", error is not null, async () =>
+                    ($"{verb} {victim.Node.Name}", IsTriedOnce: error is not null, async () =>
                         (await NodeControlScript.RunAsync(options.ScriptPath!, undo, victim.Node)).Error
                     )
                 );
@@ -292,7 +308,7 @@ internal sealed class FaultDriver(
         foreach ((NodeConnection node, _) in faults)
         {
             _undo.Push(
-                ($"the faults of {node.Node.Name}", false, () =>
+                ($"the faults of {node.Node.Name}", IsTriedOnce: false, () =>
                     TryAsync(() => client.Faults.HealAsync(node.Node.Endpoint))
                 )
             );
@@ -353,6 +369,7 @@ internal sealed class FaultDriver(
     private static string Names(NodeConnection[] some) =>
         string.Join(", ", some.Select(node => node.Node.Name).Order(StringComparer.Ordinal));
 
+    /// <summary>Waits for a random time within the bounds. Cancellation ends the wait, and does not throw.</summary>
     private async Task PauseAsync(int fromMs, int toMs, CancellationToken stop) =>
         await Task.Delay(TimeSpan.FromMilliseconds(_random.Next(fromMs, toMs)), Timers, stop)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

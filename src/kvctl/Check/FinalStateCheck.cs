@@ -28,6 +28,8 @@ internal sealed class FinalStateCheck(TextWriter log, IReadOnlyList<NodeConnecti
     private static readonly TimeSpan NoteInterval = TimeSpan.FromSeconds(5);
 
     private readonly Stopwatch _sinceNote = new();
+
+    /// <summary>The latest note on what the check is waiting for; null if there is none.</summary>
     private string? _waiting;
 
     /// <summary>The error messages for the report.</summary>
@@ -72,31 +74,36 @@ internal sealed class FinalStateCheck(TextWriter log, IReadOnlyList<NodeConnecti
     /// </summary>
     private async Task ReadEverywhereAsync(CheckWorker reader, int keys, CancellationToken stop)
     {
-        var left = nodes.ToDictionary(node => node, _ => 0);
+        // The key that each node must read next. A node is removed once it has read all keys.
+        var nextKey = nodes.ToDictionary(node => node, _ => 0);
         while (!stop.IsCancellationRequested)
         {
-            foreach (NodeConnection node in nodes.Where(left.ContainsKey))
+            foreach (NodeConnection node in nodes.Where(nextKey.ContainsKey))
             {
                 using var attempt = CancellationTokenSource.CreateLinkedTokenSource(stop);
                 attempt.CancelAfter(MaxAttemptTime);
-                while (left[node] < keys && await reader.ReadAsync(node, left[node], attempt.Token))
+                while (nextKey[node] < keys && await reader.ReadAsync(node, nextKey[node], attempt.Token))
                 {
-                    left[node]++;
+                    nextKey[node]++;
                 }
             }
 
-            nodes.Where(node => left.GetValueOrDefault(node) >= keys).ToList().ForEach(node => left.Remove(node));
-            if (left.Count == 0)
+            foreach (NodeConnection node in nodes.Where(node => nextKey.GetValueOrDefault(node) >= keys))
+            {
+                nextKey.Remove(node);
+            }
+
+            if (nextKey.Count == 0)
             {
                 _waiting = null;
                 return;
             }
 
-            await ReportAsync($"waiting for {Names(left.Keys)} to serve reads");
+            await ReportAsync($"waiting for {Names(nextKey.Keys)} to serve reads");
             await CheckContext.DelayAsync(TimeSpan.FromMilliseconds(100), stop);
         }
 
-        Problems.Add($"{Names(left.Keys)} did not serve reads again");
+        Problems.Add($"{Names(nextKey.Keys)} did not serve reads again");
     }
 
     private async Task ReportAsync(string what)

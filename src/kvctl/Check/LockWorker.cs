@@ -18,7 +18,7 @@ internal sealed class LockWorker(CheckContext load, int seed, string name, bool 
     /// </summary>
     private const int TtlMs = 1000;
 
-    private readonly string _name = Uri.EscapeDataString(name);
+    private readonly string _escapedName = Uri.EscapeDataString(name);
 
     /// <summary>How often this client got the lock through etcd's API.</summary>
     public int EtcdGrants { get; private set; }
@@ -35,13 +35,13 @@ internal sealed class LockWorker(CheckContext load, int seed, string name, bool 
         EtcdGrants += usesEtcdApi ? 1 : 0;
         List<CoordinationCall> calls = Begin(grant, TtlMs);
         long token = grant.Revision;
-        Request release = new(CallKind.Release, HttpMethod.Delete, $"/v1/locks/{_name}?token={token}")
+        Request release = new(CallKind.Release, HttpMethod.Delete, $"/v1/locks/{_escapedName}?token={token}")
         {
             GoneErrors = ["lock-held", "lock-not-held"],
         };
-        Request write = new(CallKind.Write, HttpMethod.Put, $"/v1/kv/{_name}?prev=true", $"{token}")
+        Request write = new(CallKind.Write, HttpMethod.Put, $"/v1/kv/{_escapedName}?prev=true", $"{token}")
         {
-            Headers = [("RaftStore-Fence", $"{_name}={token}")],
+            Headers = [("RaftStore-Fence", $"{_escapedName}={token}")],
             GoneErrors = ["fence-failed"],
             Read = (done, json) =>
                 done with
@@ -56,6 +56,7 @@ internal sealed class LockWorker(CheckContext load, int seed, string name, bool 
             calls.Add(await RenewAsync(grant.Lease, stop));
         }
 
+        // One time in eight, the lock is left to expire.
         if (Random.Next(8) > 0)
         {
             calls.Add(await SendAsync(release, stop));
@@ -67,6 +68,7 @@ internal sealed class LockWorker(CheckContext load, int seed, string name, bool 
         } while (calls[^1].Outcome != CallOutcome.Gone);
     }
 
+    /// <summary>The fencing token that a stored item holds, and the revision that wrote it; null for no item.</summary>
     private static (long Token, long Revision)? WriteOf(JsonElement item) =>
         item.ValueKind == JsonValueKind.Null
             ? null
@@ -79,7 +81,7 @@ internal sealed class LockWorker(CheckContext load, int seed, string name, bool 
         // The request names no owner, so each request is a separate acquisition. No two acquisitions may get the same
         // token.
         string body = $$"""{"ttl":"{{TtlMs}}ms","wait":"{{waitMs}}ms"}""";
-        Request acquire = new(CallKind.Grant, HttpMethod.Post, $"/v1/locks/{_name}", body)
+        Request acquire = new(CallKind.Grant, HttpMethod.Post, $"/v1/locks/{_escapedName}", body)
         {
             Read = (done, json) =>
                 done with

@@ -16,6 +16,9 @@ namespace RaftStore.Kvctl.Check;
 /// </summary>
 internal sealed class NodeConnection : IDisposable
 {
+    private const long RefusedBackoffUs = 200_000;
+    private const long NoResponseBackoffUs = 500_000;
+
     private readonly HttpClient _http;
     private readonly Stopwatch _clock;
     private int _inFlight;
@@ -74,13 +77,13 @@ internal sealed class NodeConnection : IDisposable
         catch (HttpRequestException exception) when (exception.HttpRequestError is HttpRequestError.ConnectionError)
         {
             // The node refused the connection, so nothing was sent.
-            BackoffUntilUs = NowUs(_clock) + 200_000;
+            BackoffUntilUs = NowUs(_clock) + RefusedBackoffUs;
             ended = operation with { Outcome = OperationOutcome.NotApplied };
         }
         catch (Exception exception)
             when (exception is HttpRequestException or SocketException or OperationCanceledException or IOException)
         {
-            BackoffUntilUs = NowUs(_clock) + 500_000;
+            BackoffUntilUs = NowUs(_clock) + NoResponseBackoffUs;
             ended = operation with { Outcome = OperationOutcome.Unknown };
         }
         finally
@@ -181,7 +184,10 @@ internal sealed class NodeConnection : IDisposable
         return request;
     }
 
-    /// <summary>Half of the conditional puts are sent as equivalent transactions, to test both APIs.</summary>
+    /// <summary>
+    /// Half of the conditional puts, those whose value ends in an even digit, are sent as equivalent transactions, to
+    /// test both APIs.
+    /// </summary>
     private static bool IsTransaction(Operation operation) =>
         operation.Kind == OperationKind.Put && !operation.Condition.IsNone && (operation.Value![^1] - '0') % 2 == 0;
 
@@ -207,18 +213,24 @@ internal sealed class NodeConnection : IDisposable
         };
     }
 
+    /// <summary>Returns the operation with the outcome and the result that the response reports.</summary>
     private static Operation Read(Operation operation, HttpResponseMessage response, byte[] body)
     {
-        bool isGetOfNothing =
+        bool isKeyAbsent =
             operation.Kind == OperationKind.Get
             && response.StatusCode == HttpStatusCode.NotFound
             && RevisionOf(response) >= 0;
         if (response.StatusCode == HttpStatusCode.PreconditionFailed && operation.IsWrite)
         {
-            return operation with { Changed = false, Revision = RevisionOf(response), ModRevision = TagOf(response) };
+            return operation with
+            {
+                Changed = false,
+                Revision = RevisionOf(response),
+                ModRevision = ModRevisionOf(response),
+            };
         }
 
-        if (response.StatusCode != HttpStatusCode.OK && !isGetOfNothing)
+        if (response.StatusCode != HttpStatusCode.OK && !isKeyAbsent)
         {
             return operation with
             {
@@ -234,8 +246,8 @@ internal sealed class NodeConnection : IDisposable
                 OperationKind.Get => operation with
                 {
                     Revision = RevisionOf(response),
-                    Value = isGetOfNothing ? null : Encoding.UTF8.GetString(body),
-                    ModRevision = isGetOfNothing ? 0 : TagOf(response),
+                    Value = isKeyAbsent ? null : Encoding.UTF8.GetString(body),
+                    ModRevision = isKeyAbsent ? 0 : ModRevisionOf(response),
                 },
                 OperationKind.Range => ReadRange(operation, response, body),
                 OperationKind.Put when IsTransaction(operation) => ReadTransaction(operation, body),
@@ -319,10 +331,12 @@ internal sealed class NodeConnection : IDisposable
     private static string? HeaderOf(HttpResponseMessage response, string name) =>
         response.Headers.NonValidated.TryGetValues(name, out HeaderStringValues values) ? values.ToString() : null;
 
+    /// <summary>The store's revision, from the response's header; -1 if it is missing.</summary>
     private static long RevisionOf(HttpResponseMessage response) =>
         Digits.TryParse(HeaderOf(response, "RaftStore-Revision"), out long revision) ? revision : -1;
 
-    private static long TagOf(HttpResponseMessage response) =>
+    /// <summary>The key's mod revision, from the response's ETag; -1 if it is missing.</summary>
+    private static long ModRevisionOf(HttpResponseMessage response) =>
         response.Headers.ETag is { } tag
         && long.TryParse(tag.Tag.Trim('"'), NumberStyles.None, CultureInfo.InvariantCulture, out long revision)
             ? revision

@@ -14,6 +14,7 @@ internal sealed class QuotaWorker(CheckContext load, int seed, string prefix, in
     private const int Keys = 8;
     private const int MaxValueBytes = 400;
 
+    /// <summary>The number of the latest write. Each value is its write's number, padded with zeros.</summary>
     private long _sequence = (long)number << 32;
 
     public List<CoordinationCall> Calls { get; } = [];
@@ -24,12 +25,9 @@ internal sealed class QuotaWorker(CheckContext load, int seed, string prefix, in
 
     protected override async Task UseOneAsync(CancellationToken stop)
     {
-        Calls.Add(
-            await SendAsync(NextWrite() with { GoneErrors = ["prefix-quota-reached"] }, stop) with
-            {
-                Sequence = _sequence,
-            }
-        );
+        CoordinationCall write = await SendAsync(NextWrite() with { GoneErrors = ["prefix-quota-reached"] }, stop);
+        Calls.Add(write with { Sequence = _sequence });
+
         long? reportedBytes = null;
         CoordinationCall usage = await SendAsync(
             new(CallKind.Read, HttpMethod.Get, "/v1/quotas")
@@ -83,6 +81,7 @@ internal sealed class QuotaWorker(CheckContext load, int seed, string prefix, in
         );
     }
 
+    /// <summary>Picks a delete, a put with or without a TTL, a move to another key, or a put of two keys.</summary>
     private Request NextWrite()
     {
         string value = $"{++_sequence}".PadLeft(Random.Next(MaxValueBytes), '0');

@@ -93,6 +93,7 @@ internal sealed class RequestFloodFault(CheckRunOptions options, Stopwatch clock
             return others with { Unchecked = [.. others.Unchecked, "the keys of the flood"] };
         }
 
+        // A key must exist exactly if its write was acknowledged. Report one example of each way to break that.
         IEnumerable<RuleViolation> violations = _outcomes
             .Where(write => write.Value != present.Contains(write.Key))
             .DistinctBy(write => write.Value)

@@ -45,7 +45,7 @@ internal sealed record StateComparison(
             // On cancellation, return a result that says why the last comparison failed.
         }
 
-        return new StateComparison(null, 0, new Dictionary<string, string>(), problem);
+        return new StateComparison(AreEqual: null, Index: 0, new Dictionary<string, string>(), problem);
     }
 
     /// <summary>
@@ -64,6 +64,7 @@ internal sealed record StateComparison(
             : this;
     }
 
+    /// <summary>Makes one attempt. Returns the comparison, or else null and the reason.</summary>
     private static async Task<(StateComparison? Made, string Problem)> TryAsync(
         IReadOnlyList<NodeConnection> nodes,
         CancellationToken cancellationToken
@@ -78,7 +79,7 @@ internal sealed record StateComparison(
             return (null, $"{nodes[silent].Node.Name} does not respond");
         }
 
-        // A node that is still starting has no role and no applied index.
+        // A node that is still starting has no role and no applied index. It counts as -1.
         long[] applied =
         [
             .. statuses.Select(status => status is { Role: null, AppliedIndex: 0 } ? -1 : status!.AppliedIndex),
@@ -108,6 +109,7 @@ internal sealed record StateComparison(
             hashes[nodes[i].Node.Name] = hash.Hash ?? string.Empty;
         }
 
-        return (new StateComparison(hashes.Values.Distinct().Count() == 1, applied[0], hashes, null), string.Empty);
+        bool areEqual = hashes.Values.Distinct().Count() == 1;
+        return (new StateComparison(areEqual, applied[0], hashes, Problem: null), string.Empty);
     }
 }

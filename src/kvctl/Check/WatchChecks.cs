@@ -38,16 +38,15 @@ internal sealed class WatchChecks : IDisposable
     }
 
     /// <inheritdoc cref="WatchEventChecker.EndAsync"/>
-    public async Task<IReadOnlyList<string>> EndAsync(IReadOnlyList<Operation> history, TimeSpan maxTime) =>
-        [
-            .. (
-                await Task.WhenAll(
-                    _watches.Select(async watch =>
-                        (await watch.Checker.EndAsync(history, maxTime)).Select(error => watch.Where + error)
-                    )
-                )
-            ).SelectMany(errors => errors),
-        ];
+    public async Task<IReadOnlyList<string>> EndAsync(IReadOnlyList<Operation> history, TimeSpan maxTime)
+    {
+        IEnumerable<string>[] errorsByWatch = await Task.WhenAll(
+            _watches.Select(async watch =>
+                (await watch.Checker.EndAsync(history, maxTime)).Select(error => watch.Where + error)
+            )
+        );
+        return [.. errorsByWatch.SelectMany(errors => errors)];
+    }
 
     /// <inheritdoc/>
     public void Dispose()

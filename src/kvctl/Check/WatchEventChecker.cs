@@ -15,10 +15,12 @@ internal sealed class WatchEventChecker(RaftStoreClient client, string prefix) :
     /// <summary>The writes of leases, sessions and locks are not in the history.</summary>
     private readonly string _ignoredPrefix = prefix + CoordinationCheck.Folder;
 
+    /// <summary>The value of each change that the watch has shown; null for a deletion.</summary>
     private readonly Dictionary<(long Revision, string Key), string?> _seen = [];
+
     private readonly CancellationTokenSource _stop = new();
     private Task _watching = Task.CompletedTask;
-    private long _newest;
+    private long _newestRevision;
 
     /// <summary>The number of changes received.</summary>
     public int Count => _seen.Count;
@@ -48,7 +50,7 @@ internal sealed class WatchEventChecker(RaftStoreClient client, string prefix) :
         ];
         long last = writes.Length == 0 ? 0 : writes.Max(write => write.Revision);
         using var over = new CancellationTokenSource(maxTime);
-        while (Volatile.Read(ref _newest) < last && !_watching.IsCompleted && !over.IsCancellationRequested)
+        while (Volatile.Read(ref _newestRevision) < last && !_watching.IsCompleted && !over.IsCancellationRequested)
         {
             await CheckContext.DelayAsync(TimeSpan.FromMilliseconds(50), over.Token);
         }
@@ -57,9 +59,9 @@ internal sealed class WatchEventChecker(RaftStoreClient client, string prefix) :
 #pragma warning disable VSTHRD003 // This object started it.
         await _watching;
 #pragma warning restore VSTHRD003
-        if (Problem is null && _newest < last)
+        if (Problem is null && _newestRevision < last)
         {
-            Problem = $"the watch has seen revision {_newest}, but not yet {last}";
+            Problem = $"the watch has seen revision {_newestRevision}, but not yet {last}";
         }
 
         return Problem is null ? [.. Errors(history, writes).Take(MaxErrors)] : [];
@@ -107,9 +109,9 @@ internal sealed class WatchEventChecker(RaftStoreClient client, string prefix) :
                 )
             )
             {
-                if (update.Revision <= _newest)
+                if (update.Revision <= _newestRevision)
                 {
-                    Problem = $"the watch showed revision {update.Revision} after {_newest}";
+                    Problem = $"the watch showed revision {update.Revision} after {_newestRevision}";
                     return;
                 }
 
@@ -124,7 +126,7 @@ internal sealed class WatchEventChecker(RaftStoreClient client, string prefix) :
                     }
                 }
 
-                Volatile.Write(ref _newest, update.Revision);
+                Volatile.Write(ref _newestRevision, update.Revision);
             }
         }
         catch (OperationCanceledException)

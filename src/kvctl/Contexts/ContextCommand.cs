@@ -139,6 +139,7 @@ internal static class ContextCommand
 
     private static string Remove(ContextFile file, string name)
     {
+        // Get throws if there is no such context.
         file.Get(name);
         file.Remove(name);
         return $"removed {name}";

@@ -68,7 +68,7 @@ internal static class DebugCommand
             MaxResponseContentBufferSize = MaxResponseBytes,
         };
         http.DefaultRequestHeaders.Authorization = session.Authorization;
-        BundleFile[][] ofNodes = await Task.WhenAll(
+        BundleFile[][] filesByNode = await Task.WhenAll(
             view.Rows.Where(row => row.Status is not null)
                 .Select((node, index) => ReadNodeAsync(http, node, index + 1, cancellationToken))
         );
@@ -77,7 +77,7 @@ internal static class DebugCommand
             new("doctor.txt", diagnosis.ToText(int.MaxValue)),
             new("doctor.json", diagnosis.ToJson()),
             new("cluster.json", view.Cluster is null ? null : Json.Line(view.Cluster, ApiJson.Default.ClusterStatus)),
-            .. ofNodes.SelectMany(node => node),
+            .. filesByNode.SelectMany(node => node),
         ];
         string[] missing =
         [
@@ -100,7 +100,7 @@ internal static class DebugCommand
         session.Print(
             new(path),
             DoctorJson.Default.DebugOutput,
-            $"saved the diagnostics of {TextFormat.Count(ofNodes.Length, "member")} to {pipe?.Name ?? path}\n"
+            $"saved the diagnostics of {TextFormat.Count(filesByNode.Length, "member")} to {pipe?.Name ?? path}\n"
         );
         return ExitCode.Ok;
     }
@@ -163,8 +163,9 @@ internal static class DebugCommand
         CancellationToken cancellationToken
     )
     {
+        const int MaxNameLength = 63;
         string folder =
-            $"members/{number}-{string.Concat((node.Name ?? "").Where(c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_').Take(63))}";
+            $"members/{number}-{string.Concat((node.Name ?? "").Where(c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_').Take(MaxNameLength))}";
         return
         [
             new($"{folder}/status.json", Json.Line(node.Status!, ApiJson.Default.NodeStatus)),

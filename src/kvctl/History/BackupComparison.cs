@@ -8,7 +8,7 @@ internal sealed class BackupComparison
 {
     // Each write of a key without a lease changes the number of such keys, or their highest mod revision.
     private long _permanentKeys;
-    private long _lastPut;
+    private long _highestModRevision;
 
     public long Revision { get; private set; }
 
@@ -51,14 +51,14 @@ internal sealed class BackupComparison
 
     /// <summary>True if the cluster's keys without a lease are those that an earlier comparison saw.</summary>
     public bool HasSameKeysAs(BackupComparison earlier) =>
-        _permanentKeys == earlier._permanentKeys && _lastPut == earlier._lastPut;
+        _permanentKeys == earlier._permanentKeys && _highestModRevision == earlier._highestModRevision;
 
     private void Add(StoreEntry? current, StoreEntry? old)
     {
         if (current is { Lease: 0 })
         {
             _permanentKeys++;
-            _lastPut = Math.Max(_lastPut, current.ModRevision);
+            _highestModRevision = Math.Max(_highestModRevision, current.ModRevision);
         }
 
         if (current is not null && old is not null && current.Value == old.Value && current.Lease == old.Lease)

@@ -16,6 +16,7 @@ namespace RaftStore.Kvctl.History;
 /// </summary>
 internal sealed class BackupRevert(Session session, KeyRange range) : IRevert
 {
+    // These are set by PrepareAsync: the prefix's keys in the backup, how the cluster differed, and what to write.
     private List<StoreEntry> _backup = [];
     private BackupComparison _previewed = new();
     private ImportPlan _plan = null!;
@@ -36,7 +37,9 @@ internal sealed class BackupRevert(Session session, KeyRange range) : IRevert
     /// Reads the backup, compares it with the cluster, and sets <see cref="Preview"/>. Writes nothing.
     /// </summary>
     /// <param name="to">A revision or a time.</param>
-    /// <param name="namesAllLeased">False to name as many keys with a lease as a revert from the history does.</param>
+    /// <param name="namesAllLeased">
+    /// True to list every key with a lease in the preview; false for only the first few.
+    /// </param>
     /// <exception cref="BackupException">The target cannot give the exact keys of that moment.</exception>
     public async Task PrepareAsync(
         ArchiveOptions options,
@@ -51,15 +54,17 @@ internal sealed class BackupRevert(Session session, KeyRange range) : IRevert
 
         // Fail now if the cluster is down or the prefix is forbidden, and not after the download.
         await session.Client.CountAsync(range, cancellationToken: cancellationToken);
-        string? own = (await session.Client.Maintenance.ClusterAsync(cancellationToken: cancellationToken)).ClusterId;
-        bool isOwn = chosen is null || chosen.ToString() == own;
+        string? ownClusterId = (
+            await session.Client.Maintenance.ClusterAsync(cancellationToken: cancellationToken)
+        ).ClusterId;
+        bool isOwn = chosen is null || chosen.ToString() == ownClusterId;
         if (isOwn)
         {
             to = await ResolveIfRecentAsync(to, cancellationToken);
         }
 
         BackupCatalog catalog = await Task.Run(
-            () => chosen is null ? OwnCatalog(archive, own) : ArchiveOptions.Catalogs(archive, chosen)[0],
+            () => chosen is null ? OwnCatalog(archive, ownClusterId) : ArchiveOptions.Catalogs(archive, chosen)[0],
             cancellationToken
         );
         long revision = await Task.Run(() => Load(archive, catalog, to, cancellationToken), cancellationToken);
@@ -179,7 +184,9 @@ internal sealed class BackupRevert(Session session, KeyRange range) : IRevert
             KeysOnly = true,
             Now = DateTime.UtcNow,
         };
-        IEnumerable<ArchiveFile> files = catalog.Plan(point).Where(file => !(file.Time > point.Time));
+        IEnumerable<ArchiveFile> files = catalog
+            .Plan(point)
+            .Where(file => point.Time is null || file.Time <= point.Time);
         RestoredStore restored = archive.Restore(
             catalog,
             point,

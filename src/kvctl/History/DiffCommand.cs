@@ -57,11 +57,16 @@ internal static class DiffCommand
             }
             else if (session.IsJson)
             {
-                await PrintJsonAsync(session, $$"""{"from":{{first}},"to":{{last}}""", differences, !options.KeysOnly);
+                await PrintJsonAsync(
+                    session,
+                    $$"""{"from":{{first}},"to":{{last}}""",
+                    differences,
+                    withValues: !options.KeysOnly
+                );
             }
             else
             {
-                await PrintTextAsync(session.Io, differences, !options.KeysOnly);
+                await PrintTextAsync(session.Io, differences, withValues: !options.KeysOnly);
             }
 
             return ExitCode.Ok;

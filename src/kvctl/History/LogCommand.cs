@@ -69,17 +69,20 @@ internal sealed class LogCommand
             IAsyncEnumerable<LogLine> lines = session
                 .Client.History.LogAsync(range, options, cancellationToken)
                 .Select(one => ToLine(session, one, text));
-            long count = await PrintAsync(session, lines, bounds.Limit, "revisions", () => "");
+            long count = await PrintAsync(session, lines, bounds.Limit, jsonName: "revisions", jsonEnd: () => "");
             if (count == bounds.Limit)
             {
                 return ExitCode.Ok;
             }
 
-            long compacted = bounds.Since is null
-                ? (
+            long compacted = 0;
+            if (bounds.Since is null)
+            {
+                compacted = (
                     await session.Client.History.ResolveAsync(null, session.Consistency, cancellationToken)
-                ).CompactedRevision
-                : 0;
+                ).CompactedRevision;
+            }
+
             if (compacted > 1 || count == 0)
             {
                 session.Note(
@@ -140,7 +143,7 @@ internal sealed class LogCommand
             ?? (session.Io.IsOutputTerminal && !session.IsJson ? TerminalRevisions : long.MaxValue);
         long? since = await _since.ResolveAsync(session, cancellationToken);
         long? until = await _until.ResolveAsync(session, cancellationToken);
-        if (since > until)
+        if (since is not null && until is not null && since > until)
         {
             throw new UsageException("--since must come before --until");
         }

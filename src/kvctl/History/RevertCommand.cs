@@ -16,6 +16,9 @@ internal sealed class RevertCommand
     /// <summary>How many keys the preview shows, so that it fits on a screen or two.</summary>
     private const int ShownKeys = 10;
 
+    /// <summary>How long a revert may run before the command says that it is still working.</summary>
+    private static readonly TimeSpan NoticeDelay = TimeSpan.FromSeconds(2);
+
     private readonly TextArgument _prefix = new("PREFIX", "Revert the keys that begin with this; \"\" is every key.");
     private readonly MomentOption _to = new(
         "--to",
@@ -189,9 +192,9 @@ internal sealed class RevertCommand
         CancellationToken cancellationToken
     )
     {
-        bool isFinal = _dryRun.GetValue(session) || revert.Preview.Puts + revert.Preview.Deletes == 0;
-        await ShowAsync(session, revert, words, isFinal, cancellationToken);
-        if (isFinal)
+        bool isPreviewOnly = _dryRun.GetValue(session) || revert.Preview.Puts + revert.Preview.Deletes == 0;
+        await ShowAsync(session, revert, words, isPreviewOnly, cancellationToken);
+        if (isPreviewOnly)
         {
             return ExitCode.Ok;
         }
@@ -215,17 +218,17 @@ internal sealed class RevertCommand
     private static string Effects(RevertResult result) =>
         $"{TextFormat.Count(result.Puts, "key")} to restore, {result.Deletes} to delete";
 
-    /// <param name="isFinal">True if no revert follows. Then the whole diff is shown.</param>
+    /// <param name="isPreviewOnly">True if no revert follows. Then the whole diff is shown.</param>
     private async Task ShowAsync(
         Session session,
         IRevert revert,
         Wording words,
-        bool isFinal,
+        bool isPreviewOnly,
         CancellationToken cancellationToken
     )
     {
         long keys = revert.Preview.Puts + revert.Preview.Deletes;
-        int shown = isFinal ? int.MaxValue : ShownKeys;
+        int shown = isPreviewOnly ? int.MaxValue : ShownKeys;
         IAsyncEnumerable<EntryDifference> changes = revert
             .ListAsync(shown, cancellationToken)
             .Take((int)Math.Min(keys, shown));
@@ -233,8 +236,9 @@ internal sealed class RevertCommand
         {
             await PrintTextAsync(session.Io, changes, revert, words, omitted: keys - shown);
         }
-        else if (isFinal)
+        else if (isPreviewOnly)
         {
+            // Drop the closing brace, so that the changes can follow.
             string head = Json.Serialize(RevertOutput.Of(revert.Preview), HistoryJson.Default.RevertOutput)[..^1];
             await DiffCommand.PrintJsonAsync(session, head, changes, withValues: true);
         }
@@ -283,10 +287,8 @@ internal sealed class RevertCommand
     {
         RevertResult preview = revert.Preview;
         Task<RevertResult> reverting = revert.ApplyAsync(cancellationToken);
-        if (
-            await Task.WhenAny(reverting, Task.Delay(TimeSpan.FromSeconds(2), CancellationToken.None)) != reverting
-            && !session.IsJson
-        )
+        bool isSlow = await Task.WhenAny(reverting, Task.Delay(NoticeDelay, CancellationToken.None)) != reverting;
+        if (isSlow && !session.IsJson)
         {
             session.Note($"reverting {TextFormat.Count(preview.Puts + preview.Deletes, "key")}");
         }

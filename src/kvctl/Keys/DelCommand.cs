@@ -124,9 +124,9 @@ internal static class DelCommand
         int code = Report(session, result);
         if (undoable is not null && result.Deleted > 0)
         {
-            string exception =
+            string caveat =
                 undoable.Leased > 0 ? $"except for {TextFormat.Count(undoable.Leased, "key")} with a lease, " : "";
-            session.Note($"{exception}to undo this: kvctl undo {result.Revision}");
+            session.Note($"{caveat}to undo this: kvctl undo {result.Revision}");
         }
 
         return code;

@@ -175,7 +175,8 @@ internal sealed class EditCommand
     }
 
     /// <summary>
-    /// Writes the value into a directory that only this user can open, which also protects the editor's swap files.
+    /// Writes the value into the draft, the file that the user edits, and returns its path. The draft is in a directory
+    /// that only this user can open, which also protects the editor's swap files.
     /// </summary>
     private static string CreateDraft(StoreEntry stored)
     {
@@ -204,6 +205,7 @@ internal sealed class EditCommand
         string editor = session.Io.Variable("EDITOR") ?? session.Io.Variable("VISUAL") ?? "vi";
         try
         {
+            // The trap keeps the shell alive after a Ctrl-C. The draft's path is passed as $1, so it needs no quoting.
             using Process process = Process.Start("/bin/sh", ["-c", $"trap : INT; {editor} \"$1\"", "kvctl", draft]);
             await process.WaitForExitAsync(cancellationToken);
             return process.ExitCode;
@@ -215,8 +217,8 @@ internal sealed class EditCommand
     }
 
     /// <summary>
-    /// Most editors end a file with a line break. It is dropped unless the value had one, because it would become part
-    /// of a password or URL.
+    /// Reads the edited value. Most editors end a file with a line break. It is dropped unless the value had one,
+    /// because it would become part of a password or URL.
     /// </summary>
     private static async Task<byte[]> ReadDraftAsync(string draft, ByteSequence before)
     {

@@ -86,14 +86,20 @@ internal static class ListCommand
         {
             byte[] first = Session.KeyBytes("start", start ?? "");
             byte[] stop = Session.KeyBytes("end", end ?? "");
-            return stop.Length == 0 || first.AsSpan().SequenceCompareTo(stop) < 0
-                ? KeyRange.Between(first, stop)
-                : throw new UsageException("--start must come before --end; to list the last key first, add --reverse");
+            if (stop.Length > 0 && first.AsSpan().SequenceCompareTo(stop) >= 0)
+            {
+                throw new UsageException("--start must come before --end; to list the last key first, add --reverse");
+            }
+
+            return KeyRange.Between(first, stop);
         }
 
-        return (prefix is not null && prefixOption is not null) || start is not null || end is not null
-            ? throw new UsageException("give either a prefix, or --start and --end")
-            : KeyRange.Prefix(session.PrefixBytes(common));
+        if ((prefix is not null && prefixOption is not null) || start is not null || end is not null)
+        {
+            throw new UsageException("give either a prefix, or --start and --end");
+        }
+
+        return KeyRange.Prefix(session.PrefixBytes(common));
     }
 
     private static async Task<int> CountAsync(

@@ -7,6 +7,7 @@ namespace RaftStore.Kvctl.Leases;
 /// <summary><c>kvctl lease</c>: grants, renews, revokes and shows leases.</summary>
 internal static class LeaseCommand
 {
+    private const int RenewalsPerTtl = 3;
     private const string HexHint = "Put 0x before an id from etcdctl or from a lock's key";
 
     public static Command Create() =>
@@ -68,13 +69,18 @@ internal static class LeaseCommand
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             long lease = ParseId(id.GetValue(session));
-            for (bool isFirst = true; ; isFirst = false)
+            bool isFirst = true;
+            while (true)
             {
-                if (await RenewAsync(session, lease, outlastsOutages: !isFirst, cancellationToken) is not { } renewed)
+                if (
+                    await RenewAsync(session, lease, retriesDuringOutage: !isFirst, cancellationToken)
+                    is not { } renewed
+                )
                 {
                     return NotFound(session, lease);
                 }
 
+                isFirst = false;
                 session.Print(
                     session.IsJson ? ToJson(renewed) : $"lease {lease} renewed, lives for {Seconds(renewed.Ttl)}\n"
                 );
@@ -83,7 +89,7 @@ internal static class LeaseCommand
                     return ExitCode.Ok;
                 }
 
-                int delayMs = int.CreateSaturating(renewed.Ttl.TotalMilliseconds / 3);
+                int delayMs = int.CreateSaturating(renewed.Ttl.TotalMilliseconds / RenewalsPerTtl);
                 await Task.Delay(delayMs, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 if (cancellationToken.IsCancellationRequested)
                 {
@@ -94,29 +100,31 @@ internal static class LeaseCommand
         return command;
     }
 
-    /// <param name="outlastsOutages">
-    /// Whether to go on while the cluster is unavailable, which the lease may well survive.
+    /// <param name="retriesDuringOutage">
+    /// Whether to keep retrying while the cluster is unavailable. The lease may well survive the outage.
     /// </param>
     /// <returns>Null if the lease has ended.</returns>
     private static async Task<LeaseStatus?> RenewAsync(
         Session session,
         long lease,
-        bool outlastsOutages,
+        bool retriesDuringOutage,
         CancellationToken cancellationToken
     )
     {
-        for (bool isNoted = false; ; isNoted = true)
+        bool isNoted = false;
+        while (true)
         {
             try
             {
                 return await session.Client.Leases.KeepAliveAsync(lease, cancellationToken);
             }
-            catch (RaftStoreException e) when (e.IsTransient && outlastsOutages)
+            catch (RaftStoreException e) when (e.IsTransient && retriesDuringOutage)
             {
                 // The client has paused between its attempts, so this is no busy loop.
                 if (!isNoted)
                 {
                     session.Note($"lease {lease} could not be renewed; trying again. {e.Message}");
+                    isNoted = true;
                 }
             }
         }

@@ -24,6 +24,7 @@ internal sealed class ClusterException(string message, int code = 1) : Exception
 /// </summary>
 internal static class ClusterCommand
 {
+    // The exit codes that a shell reports after SIGINT and SIGTERM: 128 plus the signal's number.
     private const int InterruptedCode = 130;
     private const int TerminatedCode = 143;
 
@@ -174,7 +175,12 @@ internal static class ClusterCommand
             }
 
             await cluster.AbortUpAsync(isInterrupted: false);
-            return (e as ClusterException)?.Code ?? (e is UsageException ? ExitCode.Usage : 1);
+            return e switch
+            {
+                ClusterException failure => failure.Code,
+                UsageException => ExitCode.Usage,
+                _ => 1,
+            };
         }
     }
 }

@@ -49,6 +49,7 @@ internal sealed class ClusterContext
     /// <summary><see cref="CommandName"/> for this cluster: with <c>DATA_DIR</c>, if that is set.</summary>
     public string Invocation { get; }
 
+    /// <summary>A setting to suggest for a second cluster, whose ports do not overlap with this one's.</summary>
     public string BasePortHint => $"BASE_PORT={Cluster.BasePort + 200}";
 
     /// <summary>The arguments that give a kvctl command this timeout, unless the user has set one.</summary>
@@ -58,6 +59,7 @@ internal sealed class ClusterContext
 
     public void PrintError(string line) => Io.Error.WriteLine(line);
 
+    /// <summary>Loads the cluster from its directory, and fails if there is none.</summary>
     public void Load()
     {
         if (!TryLoad())
@@ -73,6 +75,7 @@ internal sealed class ClusterContext
         }
     }
 
+    /// <summary>Loads the cluster from its directory. Returns false if there is none.</summary>
     /// <param name="discardLeftover">
     /// Whether to delete the files left by a failed attempt to create the cluster, if that attempt used a different
     /// base port.
@@ -105,7 +108,7 @@ internal sealed class ClusterContext
         // shows that the node was removed.
         foreach (
             int node in Cluster.Nodes.Where(node =>
-                Cluster.Find(node) is null && Cluster.Tail(node, 5).Contains("was removed from its cluster")
+                Cluster.Find(node) is null && Cluster.Tail(node, lines: 5).Contains("was removed from its cluster")
             )
         )
         {
@@ -137,8 +140,10 @@ internal sealed class ClusterContext
     /// <summary>Runs another kvctl command as the last step, and propagates its exit code.</summary>
     public async Task ForwardAsync(params string[] args)
     {
-        if (await KvctlAsync(args) is not ExitCode.Ok and var code)
+        int code = await KvctlAsync(args);
+        if (code != ExitCode.Ok)
         {
+            // The message is empty, because the command has printed its own error.
             throw new ClusterException("", code);
         }
     }
@@ -164,6 +169,7 @@ internal sealed class ClusterContext
     /// </summary>
     public Task<int> KvctlOfflineAsync(string[] args) => _kvctl(args, NestedIo(Stream.Null, Io.Error), Cancellation);
 
+    /// <summary>The streams of a nested kvctl command, and an environment that points it at this cluster.</summary>
     private CommandIo NestedIo(Stream? output, TextWriter error) =>
         Io with
         {

@@ -113,10 +113,9 @@ internal sealed partial class ClusterDirectory(string root)
             throw ClusterException.Usage($"{ConfigFile} is damaged; remove {root} to start again.");
         }
 
-        int Field(int index) => int.Parse(fields[index].ValueSpan);
-        Size = Field(1);
-        BasePort = Field(2);
-        InitialSize = Field(3);
+        Size = int.Parse(fields["size"].ValueSpan);
+        BasePort = int.Parse(fields["basePort"].ValueSpan);
+        InitialSize = int.Parse(fields["initialSize"].ValueSpan);
         return true;
     }
 
@@ -126,6 +125,7 @@ internal sealed partial class ClusterDirectory(string root)
 
     public void MarkBootstrapped() => Touch(Path.Combine(root, "run", "formed"));
 
+    /// <summary>Creates an empty marker file, such as <c>run/n3.removed</c>.</summary>
     public void Mark(int node, string extension) => Touch(RunFile(node, extension));
 
     /// <summary>Starts a node's server. Returns false if the server exited at once.</summary>
@@ -233,13 +233,21 @@ internal sealed partial class ClusterDirectory(string root)
         return File.Exists(path) ? File.ReadAllText(path) : "";
     }
 
-    private string[] PlacementFlags(int node) =>
-        (Zones?.Split(',') is { } zones ? zones[(node - 1) % zones.Length].Split('=') : []) switch
+    /// <summary>The flags for a node's zone and leader priority. The nodes get the zones in turn.</summary>
+    private string[] PlacementFlags(int node)
+    {
+        if (Zones?.Split(',') is not { } zones)
+        {
+            return [];
+        }
+
+        return zones[(node - 1) % zones.Length].Split('=') switch
         {
             [string zone, string priority] => ["--zone", zone, "--leader-priority", priority],
             [string zone] => ["--zone", zone],
             _ => [],
         };
+    }
 
     private static void Touch(string path, string text = "")
     {
@@ -247,7 +255,7 @@ internal sealed partial class ClusterDirectory(string root)
         File.WriteAllText(path, text);
     }
 
-    [GeneratedRegex(@"^([1-9]) ([0-9]{1,5}) ([35])\s*$")]
+    [GeneratedRegex(@"^(?<size>[1-9]) (?<basePort>[0-9]{1,5}) (?<initialSize>[35])\s*$")]
     private static partial Regex ConfigLine();
 
     [GeneratedRegex(@"^[A-Za-z0-9][A-Za-z0-9._-]{0,62}(=-?[0-9]{1,6})?\z")]

@@ -34,7 +34,7 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
         CheckZones(zones, isNew);
         if (isNew)
         {
-            Plan(wanted ?? 3);
+            PlanNewCluster(wanted ?? 3);
         }
         else if (useTls && _cluster.CaFile is null)
         {
@@ -42,7 +42,7 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
                 $"{_cluster.Root} holds a cluster without TLS. To delete it and its data:  {context.Invocation} wipe"
             );
         }
-        else if (_cluster.Voters.Length > wanted)
+        else if (wanted is not null && _cluster.Voters.Length > wanted)
         {
             throw ClusterException.Usage(
                 $"""
@@ -70,7 +70,7 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
         Array.ForEach([.. _cluster.Nodes.OrderBy(node => !Directory.Exists(_cluster.Data(node)))], supervisor.Launch);
         await supervisor.WaitUntilReadyAsync(_cluster.Nodes);
         _cluster.MarkBootstrapped();
-        while (_cluster.Voters.Length < wanted)
+        while (wanted is not null && _cluster.Voters.Length < wanted)
         {
             await Membership.AddNodeAsync(isReadReplica: false);
         }
@@ -198,6 +198,7 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
             throw new ClusterException($"No node reports a leader; see: {context.Invocation} status");
         }
 
+        // A node's name is "n" and its number.
         int node = int.Parse(nodes.Find(word).Name.AsSpan(1));
         if (
             context.Io.Variable(ClusterContext.NodeAddressVariable) is { } address
@@ -209,11 +210,14 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
             );
         }
 
-        return _cluster.Nodes.Contains(node)
-            ? node
-            : throw ClusterException.Usage(
+        if (!_cluster.Nodes.Contains(node))
+        {
+            throw ClusterException.Usage(
                 $"n{node} was removed from this cluster; '{context.Invocation} add' adds another node."
             );
+        }
+
+        return node;
     }
 
     public async Task KillAsync(int node)
@@ -264,6 +268,8 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
         NodeProcess process = _cluster.Find(node)
             ?? throw new ClusterException($"n{node} is not running; start it with: {context.Invocation} start {node}");
         process.Resume();
+
+        // IsPaused still has the state from before the call.
         context.Print(process.IsPaused ? $"n{node} is running again." : $"n{node} was not paused.");
         return Task.CompletedTask;
     }
@@ -282,15 +288,20 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
         [
             .. _cluster.Nodes.Where(node => _cluster.Find(node) is not null).Select(node => $"n{node}"),
         ];
+
+        // Without names, the command heals all nodes.
         return ChaosAsync(["heal", .. running.Length < _cluster.Nodes.Length ? running : []]);
     }
 
     public async Task LogsAsync(int node, bool follow)
     {
-        await using FileStream log = File.Exists(_cluster.Log(node))
-            ? _cluster.OpenLog(node)
-            : throw new ClusterException($"n{node} has no log yet.");
-        context.Io.Write(ClusterDirectory.Tail(log, 200));
+        if (!File.Exists(_cluster.Log(node)))
+        {
+            throw new ClusterException($"n{node} has no log yet.");
+        }
+
+        await using FileStream log = _cluster.OpenLog(node);
+        context.Io.Write(ClusterDirectory.Tail(log, lines: 200));
         while (follow)
         {
             await Task.Delay(NodeSupervisor.PollInterval, context.Cancellation);
@@ -349,7 +360,7 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
     }
 
     /// <summary>Checks the settings of a new cluster. Writes nothing.</summary>
-    private void Plan(int size)
+    private void PlanNewCluster(int size)
     {
         string text = context.Io.Variable("BASE_PORT") ?? $"{ClusterDirectory.DefaultBasePort}";
         if (text[0] == '0' || !Digits.TryParse(text, out int port) || port > MaxBasePort)

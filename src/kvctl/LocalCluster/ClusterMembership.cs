@@ -54,10 +54,13 @@ internal sealed class ClusterMembership(ClusterContext context, NodeSupervisor s
                 _cluster.PeerAddress(node),
                 "--force",
             ];
-            _ = (_cluster.IsReadReplica(node) ? "" : await context.QueryAsync(replace))
-                ?? throw new ClusterException(
+            if (!_cluster.IsReadReplica(node) && await context.QueryAsync(replace) is null)
+            {
+                throw new ClusterException(
                     $"n{node} was not replaced; the reason is above. Its process and its data were left alone."
                 );
+            }
+
             _cluster.Find(node)?.Kill();
             await supervisor.WaitForExitAsync(NodeSupervisor.KillTimeout, node);
             ClusterDirectory.Delete(oldData);
@@ -76,12 +79,14 @@ internal sealed class ClusterMembership(ClusterContext context, NodeSupervisor s
 
     public async Task AddNodeAsync(bool isReadReplica)
     {
-        int node =
-            _cluster.Size < ClusterDirectory.MaxNodes
-                ? _cluster.Size + 1
-                : throw ClusterException.Usage(
-                    $"Nodes are numbered from 1 to {ClusterDirectory.MaxNodes}, and all numbers have been used."
-                );
+        if (_cluster.Size >= ClusterDirectory.MaxNodes)
+        {
+            throw ClusterException.Usage(
+                $"Nodes are numbered from 1 to {ClusterDirectory.MaxNodes}, and all numbers have been used."
+            );
+        }
+
+        int node = _cluster.Size + 1;
         await supervisor.RequireStartableAsync(node);
         await CreateJoinTokenAsync(node);
         if (isReadReplica)
@@ -107,10 +112,13 @@ internal sealed class ClusterMembership(ClusterContext context, NodeSupervisor s
             return;
         }
 
-        _ = await context.QueryAsync(["role", "set", "joins", "--admin", "members"])
-            ?? throw new ClusterException(
+        if (await context.QueryAsync(["role", "set", "joins", "--admin", "members"]) is null)
+        {
+            throw new ClusterException(
                 $"n{node} cannot join without a token, and you may not make one; the reason is above."
             );
+        }
+
         await context.QueryAsync(["token", "delete", $"n{node}-joins"], TextWriter.Null);
         string token = await context.QueryAsync(["token", "create", $"n{node}-joins", "--role", "joins", "--ttl", "1h"])
             ?? throw new ClusterException($"n{node} got no token to join with; the reason is above.");
@@ -124,27 +132,13 @@ internal sealed class ClusterMembership(ClusterContext context, NodeSupervisor s
     private async Task JoinAsync(int node)
     {
         supervisor.Launch(node);
-        bool isReplica = _cluster.IsReadReplica(node);
-        await (isReplica ? supervisor.WaitUntilReadyAsync(node) : Task.CompletedTask);
-        for (
-            var waited = Stopwatch.StartNew();
-            !isReplica && !await IsHealthyVoterAsync(node);
-            await Task.Delay(5 * NodeSupervisor.PollInterval, context.Cancellation)
-        )
+        if (_cluster.IsReadReplica(node))
         {
-            if (_cluster.Find(node) is null)
-            {
-                throw new ClusterException(
-                    $"{_cluster.Tail(node, 3)}n{node} ended instead of joining; its last lines are above, the rest in {_cluster.Log(node)}"
-                );
-            }
-
-            if (waited.Elapsed >= JoinTimeout)
-            {
-                throw new ClusterException(
-                    $"n{node} has no vote after {JoinTimeout.TotalSeconds} s; see: {context.Invocation} status"
-                );
-            }
+            await supervisor.WaitUntilReadyAsync(node);
+        }
+        else
+        {
+            await WaitUntilVoterAsync(node);
         }
 
         if (File.Exists(_cluster.RunFile(node, "token")))
@@ -154,6 +148,29 @@ internal sealed class ClusterMembership(ClusterContext context, NodeSupervisor s
         }
 
         await supervisor.WaitUntilReadyAsync(node);
+    }
+
+    private async Task WaitUntilVoterAsync(int node)
+    {
+        var waited = Stopwatch.StartNew();
+        while (!await IsHealthyVoterAsync(node))
+        {
+            if (_cluster.Find(node) is null)
+            {
+                throw new ClusterException(
+                    $"{_cluster.Tail(node, lines: 3)}n{node} ended instead of joining; its last lines are above, the rest in {_cluster.Log(node)}"
+                );
+            }
+
+            if (waited.Elapsed >= JoinTimeout)
+            {
+                throw new ClusterException(
+                    $"n{node} has no vote after {JoinTimeout.TotalSeconds} s; see: {context.Invocation} status"
+                );
+            }
+
+            await Task.Delay(5 * NodeSupervisor.PollInterval, context.Cancellation);
+        }
     }
 
     private async Task<bool> IsHealthyVoterAsync(int node) =>

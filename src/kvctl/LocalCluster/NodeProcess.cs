@@ -24,15 +24,29 @@ internal sealed partial record NodeProcess(int Id, bool IsPaused)
     /// <summary>
     /// Returns the process that a pid file names; null if there is no file or the process has exited.
     /// </summary>
-    public static NodeProcess? Find(string pidFile) =>
-        File.Exists(pidFile)
-        && File.ReadAllText(pidFile).Trim().Split(' ', 2) is [var pid, var recorded]
-        && int.TryParse(pid, out int id)
-        && id > 0
-        && Inspect(id) is (not ('Z' or 'X') and var state, var startTime)
-        && startTime == recorded
-            ? new NodeProcess(id, IsPaused: state is 'T' or 't')
-            : null;
+    public static NodeProcess? Find(string pidFile)
+    {
+        if (
+            !File.Exists(pidFile)
+            || File.ReadAllText(pidFile).Trim().Split(' ', 2) is not [var pid, var recordedStartTime]
+        )
+        {
+            return null;
+        }
+
+        if (!int.TryParse(pid, out int id) || id <= 0 || Inspect(id) is not (var state, var startTime))
+        {
+            return null;
+        }
+
+        // The states are those of ps(1): Z is a zombie, X is dead, and T and t are stopped.
+        if (state is 'Z' or 'X' || startTime != recordedStartTime)
+        {
+            return null;
+        }
+
+        return new NodeProcess(id, IsPaused: state is 'T' or 't');
+    }
 
     /// <summary>
     /// Starts a command, appends its output to a log and writes its pid file. Returns false if the process exited at

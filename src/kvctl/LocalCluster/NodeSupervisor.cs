@@ -26,6 +26,7 @@ internal sealed class NodeSupervisor(ClusterContext context)
     /// </summary>
     public async Task RequireStartableAsync(params int[] nodes)
     {
+        // This throws if the server program is missing.
         FindServer();
         foreach (
             int port in nodes
@@ -40,6 +41,7 @@ internal sealed class NodeSupervisor(ClusterContext context)
             }
             catch (SocketException)
             {
+                // Nothing listens on this port.
                 continue;
             }
 
@@ -103,11 +105,8 @@ internal sealed class NodeSupervisor(ClusterContext context)
         var waited = Stopwatch.StartNew();
         foreach (int node in nodes)
         {
-            for (
-                bool isKilled = false;
-                _cluster.Find(node) is { } process;
-                await Task.Delay(PollInterval, CancellationToken.None)
-            )
+            bool isKilled = false;
+            while (_cluster.Find(node) is { } process)
             {
                 if (!isKilled && waited.Elapsed >= timeout)
                 {
@@ -115,6 +114,8 @@ internal sealed class NodeSupervisor(ClusterContext context)
                     process.Kill();
                     isKilled = true;
                 }
+
+                await Task.Delay(PollInterval, CancellationToken.None);
             }
 
             ClusterDirectory.Delete(_cluster.RunFile(node, "pid"));
@@ -152,7 +153,7 @@ internal sealed class NodeSupervisor(ClusterContext context)
             {
                 if (_cluster.Find(node) is null)
                 {
-                    string tail = _cluster.Tail(node, 5);
+                    string tail = _cluster.Tail(node, lines: 5);
                     bool isPortTaken =
                         !_cluster.IsBootstrapped && tail.Contains("in use", StringComparison.OrdinalIgnoreCase);
                     throw new ClusterException(

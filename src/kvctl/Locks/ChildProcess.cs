@@ -16,6 +16,8 @@ internal static partial class ChildProcess
     private const int BrokenPipeSignal = 13;
     private const int TerminateSignal = 15;
     private const int StopSignal = 19;
+
+    /// <summary>SIG_IGN.</summary>
     private const nint IgnoreHandler = 1;
 
     /// <summary>
@@ -39,7 +41,8 @@ internal static partial class ChildProcess
 
     /// <summary>Starts a program, and waits until it has ended.</summary>
     /// <param name="interrupted">
-    /// Cancelled by Ctrl-C or SIGTERM. The child and its descendants get both, the first from the terminal.
+    /// Cancelled by Ctrl-C or SIGTERM. The child and its descendants get Ctrl-C from the terminal, and SIGTERM from
+    /// kvctl.
     /// </param>
     /// <param name="lost">Cancelled when the lock is lost.</param>
     /// <returns>The exit code; null if the program was killed because the lock was lost.</returns>
@@ -69,8 +72,8 @@ internal static partial class ChildProcess
             await process.WaitForExitAsync(end.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (!process.HasExited)
             {
-                // Kill reads all of /proc for each descendant, which can take seconds. None may work meanwhile, beside
-                // the lock's next holder.
+                // Kill reads all of /proc for each descendant, which can take seconds. Stop the processes first, so
+                // that none of them still works while the next client holds the lock.
                 SignalTree(id, StopSignal);
                 process.Kill(entireProcessTree: true);
                 await process.WaitForExitAsync(CancellationToken.None);
@@ -144,12 +147,13 @@ internal static partial class ChildProcess
         }
 
         // .NET ignores SIGPIPE, and a child would inherit that, so that its pipelines never end. A handler that does
-        // nothing is not inherited.
+        // nothing is not inherited, and libc's getpid serves as such a handler.
         SetHandler(BrokenPipeSignal, NativeLibrary.GetExport(NativeLibrary.GetMainProgramHandle(), "getpid"));
 
         // Ctrl-Z would stop the renewals, but not every process of the child. So kvctl ignores SIGTSTP, and the child
         // inherits that.
-        SetHandler(OperatingSystem.IsLinux() ? 20 : 18, IgnoreHandler);
+        int terminalStopSignal = OperatingSystem.IsLinux() ? 20 : 18;
+        SetHandler(terminalStopSignal, IgnoreHandler);
 
         // Path.GetFullPath would remove ".." without following symbolic links.
         start.FileName = Path.IsPathRooted(file) ? file : Path.Combine(CurrentDirectory(), file);

@@ -102,6 +102,8 @@ internal static class LockCommand
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             string election = name.GetValue(session);
+
+            // This throws if the name is not a valid key.
             Session.KeyBytes("key", election);
             byte[] bytes = Session.Utf8Bytes("value", value.GetValue(session));
             await using ILockHandle? held = await AcquireAsync(session, election, bytes, ttl, wait, cancellationToken);
@@ -117,7 +119,8 @@ internal static class LockCommand
     }
 
     /// <summary>
-    /// Without a <c>--</c> before COMMAND, the parser would take some of its arguments for kvctl's own.
+    /// Checks the command line of <c>kvctl lock</c>. Without a <c>--</c> before COMMAND, the parser would take some of
+    /// its arguments for kvctl's own.
     /// </summary>
     /// <returns>The error, or null. It is also null for any other command.</returns>
     public static string? FindAmbiguity(ParseResult parsed)
@@ -170,6 +173,7 @@ internal static class LockCommand
             }
         );
 
+    /// <summary>Waits for the lock. Returns null if <c>--wait</c> runs out, after saying who holds it.</summary>
     private static async Task<ILockHandle?> AcquireAsync(
         Session session,
         string name,
@@ -228,6 +232,7 @@ internal static class LockCommand
         }
     }
 
+    /// <summary>Prints that the lock is held, and waits until the user interrupts or the lock is lost.</summary>
     private static async Task<int> HoldAsync(
         Session session,
         ILockHandle held,
@@ -271,8 +276,8 @@ internal static class LockCommand
     }
 
     /// <summary>
-    /// A holder learns only by renewing that somebody has removed its lock. If no node responds, the lease's time still
-    /// vouches for it.
+    /// Renews the lock's lease once more, because that is the only way to learn that somebody has removed the lock. If
+    /// no node responds, the lock counts as held, because its lease has not expired yet.
     /// </summary>
     private static async Task<bool> WasRemovedAsync(Session session, ILockHandle held)
     {

@@ -12,7 +12,8 @@ internal static class BatchWriter
     /// </summary>
     /// <param name="prefix">A prefix of all changed keys.</param>
     /// <returns>
-    /// False if a key has changed since the comparison; and the last revision that was written, if any.
+    /// <c>IsComplete</c> is false if a key has changed since the comparison. <c>Revision</c> is the last revision that
+    /// was written; null if the run is incomplete or wrote nothing.
     /// </returns>
     public static async Task<(bool IsComplete, long? Revision)> WriteAsync(
         Session session,
@@ -105,7 +106,14 @@ internal static class BatchWriter
                 transaction.IfLease(change.Key, lease: 0);
             }
 
-            _ = change.Value is { } value ? transaction.Put(change.Key, value) : transaction.Delete(change.Key);
+            if (change.Value is { } value)
+            {
+                transaction.Put(change.Key, value);
+            }
+            else
+            {
+                transaction.Delete(change.Key);
+            }
         }
 
         return await transaction.CommitAsync(cancellationToken) is { Succeeded: true } result ? result.Revision : null;

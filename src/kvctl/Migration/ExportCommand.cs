@@ -38,8 +38,8 @@ internal static class ExportCommand
         {
             bool isNested = session.Parsed.GetValue(format) == FileFormat.Json;
 
-            // Other commands take - for standard output. Whoever writes it here wants all keys, and must not get an
-            // empty backup.
+            // Other commands take - for standard output. A user who writes it here wants all keys, and must not get
+            // an empty backup.
             string given = prefix.GetValue(session)!;
             byte[] common = session.PrefixBytes(given == StandardStreams.Dash ? "" : given);
             if (isNested)
@@ -62,9 +62,9 @@ internal static class ExportCommand
             IAsyncEnumerable<ListPage> pages = session.Client.ListPagesAsync(range, options, cancellationToken);
             await foreach (StoreEntry item in pages.SelectMany(page => page.Entries))
             {
-                // An import would make a lock's key permanent. That would take the lock from its holder, and block
-                // etcd's clients for ever. The same goes for the key of an election's leader, which is the one that has
-                // a claim of its lease below it.
+                // Skip the keys of locks, which are called claims. An import would make a claim permanent, which would
+                // take the lock from its holder and block etcd's clients for ever. Skip the key of an election's leader
+                // too: it has a claim with the same lease below it.
                 if (item.Lease != 0)
                 {
                     claims ??= await ListClaimsAsync(session, range, options.Revision, cancellationToken);

@@ -136,8 +136,8 @@ internal static class ImportCommand
             .ToDictionary(put => put.Key);
         KeyRange range = options.Prunes ? KeyRange.Prefix(file.Prefix) : file.FindBounds();
         long unchanged = 0;
-        long leased = 0;
-        long detached = 0;
+        long notPruned = 0;
+        long madePermanent = 0;
         await foreach (
             StoreEntry stored in session
                 .Client.ListPagesAsync(range, options: null, cancellationToken)
@@ -153,26 +153,34 @@ internal static class ImportCommand
             else if (put is not null)
             {
                 changes[put.Key] = put with { Before = before };
-                if (stored.Lease != 0 && ++detached <= LeasedKeysShown)
+                if (stored.Lease != 0)
                 {
-                    session.Note(
-                        $"warning: '{TerminalEscaper.Line(stored.Key.Span)}' has a lease; the import makes it permanent"
-                    );
+                    madePermanent++;
+                    if (madePermanent <= LeasedKeysShown)
+                    {
+                        session.Note(
+                            $"warning: '{TerminalEscaper.Line(stored.Key.Span)}' has a lease; the import makes it permanent"
+                        );
+                    }
                 }
             }
             else if (options.Prunes && stored.Lease == 0)
             {
                 changes[stored.Key] = new(stored.Key, Value: null) { Before = before };
             }
-            else if (options.Prunes && ++leased <= LeasedKeysShown)
+            else if (options.Prunes)
             {
-                session.Note($"'{TerminalEscaper.Line(stored.Key.Span)}' has a lease, so it is not pruned");
+                notPruned++;
+                if (notPruned <= LeasedKeysShown)
+                {
+                    session.Note($"'{TerminalEscaper.Line(stored.Key.Span)}' has a lease, so it is not pruned");
+                }
             }
         }
 
-        if (Math.Max(leased, detached) > LeasedKeysShown)
+        if (Math.Max(notPruned, madePermanent) > LeasedKeysShown)
         {
-            session.Note($"keys with a lease, in all: {leased} not pruned, {detached} made permanent");
+            session.Note($"keys with a lease, in all: {notPruned} not pruned, {madePermanent} made permanent");
         }
 
         return ImportPlan.Of(changes.Values, unchanged);
@@ -260,7 +268,7 @@ internal static class ImportCommand
     /// <summary>
     /// Raises the store's revision if the import is a migration, because clients may still hold revision numbers from
     /// the old store. That compacts all history. So the import is no migration if the store has keys, or if it had keys
-    /// where the file's go: somebody may need to revert their deletion. A trial write elsewhere does not count.
+    /// where the file's go: somebody may need to revert their deletion. Deleted keys elsewhere do not count.
     /// </summary>
     private static async Task BumpIfMigratingAsync(
         Session session,
@@ -293,11 +301,18 @@ internal static class ImportCommand
             }
             else
             {
-                session.Note(
-                    isDryRun
-                        ? "the store has no keys, so the import would first raise its revision, and compact all earlier ones"
-                        : $"revisions continue from {await client.Maintenance.BumpRevisionAsync(0, cancellationToken)}, and all earlier ones are compacted"
-                );
+                if (isDryRun)
+                {
+                    session.Note(
+                        "the store has no keys, so the import would first raise its revision, and compact all earlier ones"
+                    );
+                }
+                else
+                {
+                    long revision = await client.Maintenance.BumpRevisionAsync(aboveRevision: 0, cancellationToken);
+                    session.Note($"revisions continue from {revision}, and all earlier ones are compacted");
+                }
+
                 return;
             }
         }

@@ -4,7 +4,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Migration;
 
-/// <summary>A file that has been checked from beginning to end.</summary>
+/// <summary>The input of <c>kvctl import</c>, after it has been checked from beginning to end.</summary>
 /// <param name="Puts">
 /// The file's keys under their full names, in the file's order. An ndjson file is read again by each enumeration.
 /// </param>
@@ -49,10 +49,10 @@ internal sealed record ImportFile(IEnumerable<ImportChange> Puts, long Count, by
         IEnumerable<ImportChange> puts = Parse(session, input, options, cancellationToken);
         byte[] folder = FileFormat.AsFolder(session, options.Prefix);
         long count = 0;
-        long inside = 0;
+        long keysInFolder = 0;
         int longestKeyBytes = 0;
         ReadOnlyMemory<byte> common = default;
-        ByteSequence outside = default;
+        ByteSequence keyOutsideFolder = default;
         ProgressTimer progress = new();
         foreach (ByteSequence key in puts.Select(put => put.Key))
         {
@@ -60,11 +60,11 @@ internal sealed record ImportFile(IEnumerable<ImportChange> Puts, long Count, by
             count++;
             if (key.Span.StartsWith(folder))
             {
-                inside++;
+                keysInFolder++;
             }
             else
             {
-                outside = key;
+                keyOutsideFolder = key;
             }
 
             longestKeyBytes = Math.Max(longestKeyBytes, key.Length);
@@ -74,6 +74,7 @@ internal sealed record ImportFile(IEnumerable<ImportChange> Puts, long Count, by
             }
         }
 
+        // Without --prefix, use the keys' common prefix, up to its last slash.
         if (folder is [])
         {
             return new(puts, count, common[..(common.Span.LastIndexOf((byte)'/') + 1)].ToArray());
@@ -81,12 +82,12 @@ internal sealed record ImportFile(IEnumerable<ImportChange> Puts, long Count, by
 
         // An export in these formats has full keys. Importing it to the same prefix must not add the prefix a second
         // time.
-        if (options.Format != FileFormat.Json && inside > 0)
+        if (options.Format != FileFormat.Json && keysInFolder > 0)
         {
-            if (inside != count)
+            if (keysInFolder != count)
             {
                 throw new UsageException(
-                    $"some keys of {options.What} begin with --prefix, but '{TerminalEscaper.Line(outside.Span)}' does not. "
+                    $"some keys of {options.What} begin with --prefix, but '{TerminalEscaper.Line(keyOutsideFolder.Span)}' does not. "
                         + "Leave out --prefix, or export only the keys that you want"
                 );
             }

@@ -36,7 +36,12 @@ internal static class NdjsonFormat
 
             (ImportChange? put, string? fault) = Parse(line);
             fault = line.Contains(Substitute) ? "is not UTF-8 text" : fault ?? put!.Fault;
-            yield return fault is null ? put! : throw new UsageException($"line {number} of {what} {fault}");
+            if (fault is not null)
+            {
+                throw new UsageException($"line {number} of {what} {fault}");
+            }
+
+            yield return put!;
         }
     }
 

@@ -10,7 +10,7 @@ internal sealed class NestedJsonReader(JsonFile file)
 {
     private readonly HashSet<string> _paths = new(StringComparer.OrdinalIgnoreCase);
     private readonly List<ImportChange> _puts = [];
-    private readonly List<string> _nulls = [];
+    private readonly List<string> _keysWithoutValue = [];
 
     /// <summary>Reads the keys, without a prefix.</summary>
     /// <param name="warn">Called once if settings have no value.</param>
@@ -26,10 +26,10 @@ internal sealed class NestedJsonReader(JsonFile file)
         }
 
         AddMembers("", file.Root);
-        if (_nulls is [var first, ..])
+        if (_keysWithoutValue is [var first, ..])
         {
             warn(
-                $"warning: skipping {TextFormat.Count(_nulls.Count, "setting")} with null or {{}}, because a key must have a value. "
+                $"warning: skipping {TextFormat.Count(_keysWithoutValue.Count, "setting")} with null or {{}}, because a key must have a value. "
                     + $"The first is '{TerminalEscaper.Line(first)}'"
             );
         }
@@ -45,15 +45,15 @@ internal sealed class NestedJsonReader(JsonFile file)
             {
                 // A slash in a key always means nesting, so the application would see a different name than the file
                 // has.
-                Add(
-                    parent + member.Name,
-                    member.Name.Length > 0 && !member.Name.Contains('/')
-                        ? member.Value
-                        : throw file.ErrorAt(
-                            member.Value,
-                            $"has the name '{TerminalEscaper.Line(member.Name)}', but a name cannot be empty or contain '/'; rename it, or nest it"
-                        )
-                );
+                if (member.Name.Length == 0 || member.Name.Contains('/'))
+                {
+                    throw file.ErrorAt(
+                        member.Value,
+                        $"has the name '{TerminalEscaper.Line(member.Name)}', but a name cannot be empty or contain '/'; rename it, or nest it"
+                    );
+                }
+
+                Add(parent + member.Name, member.Value);
             }
             catch (InvalidOperationException)
             {
@@ -84,7 +84,7 @@ internal sealed class NestedJsonReader(JsonFile file)
         }
         else if (value.ValueKind is JsonValueKind.Null or JsonValueKind.Object)
         {
-            _nulls.Add(key);
+            _keysWithoutValue.Add(key);
         }
         else
         {
@@ -93,7 +93,12 @@ internal sealed class NestedJsonReader(JsonFile file)
                 key,
                 value.ValueKind == JsonValueKind.Array ? [] : Encoding.UTF8.GetBytes(value.ToString())
             );
-            _puts.Add(put.Fault is { } fault ? throw file.ErrorAt(value, fault) : put);
+            if (put.Fault is { } fault)
+            {
+                throw file.ErrorAt(value, fault);
+            }
+
+            _puts.Add(put);
         }
     }
 }

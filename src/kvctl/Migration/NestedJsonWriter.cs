@@ -19,7 +19,9 @@ internal sealed class NestedJsonWriter(int prefixBytes)
         NewLine = "\n",
     };
 
+    /// <summary>The keys by their .NET configuration path, such as <c>Limits:Max</c>, which ignores case.</summary>
     private readonly Dictionary<string, ByteSequence> _keysByPath = new(StringComparer.OrdinalIgnoreCase);
+
     private readonly Section _root = new(default);
 
     /// <summary>Adds a key. Keys must come in byte order, so that a key comes before its children.</summary>
@@ -107,6 +109,7 @@ internal sealed class NestedJsonWriter(int prefixBytes)
             return;
         }
 
+        // Children that are named 0, 1, 2 and so on become an array.
         IEnumerable<string> indexes = Enumerable.Range(0, children.Count).Select(index => index.ToString());
         if (!indexes.All(children.ContainsKey))
         {
@@ -143,7 +146,8 @@ internal sealed class NestedJsonWriter(int prefixBytes)
         }
     }
 
-    /// <summary>Either a value or children.</summary>
+    /// <summary>A node of the document. It has either a value or children.</summary>
+    /// <param name="firstKey">The key that created the node, for error messages.</param>
     private sealed class Section(ByteSequence firstKey)
     {
         public ByteSequence FirstKey => firstKey;

@@ -57,17 +57,33 @@ internal sealed class ClusterView(
     /// <summary>
     /// The first two members whose states have diverged: their hashes differ at the same applied index.
     /// </summary>
-    public (MemberRow One, MemberRow Other)? Divergence =>
-        (
-            from one in Rows
-            from other in Rows
-            where
-                one.Status?.StateHash is { Index: > 0, Hash: not null }
-                && other.Status?.StateHash?.Index == one.Status.StateHash.Index
-                && other.Status.StateHash.Hash is { } hash
-                && hash != one.Status.StateHash.Hash
-            select ((MemberRow, MemberRow)?)(one, other)
-        ).FirstOrDefault();
+    public (MemberRow One, MemberRow Other)? Divergence
+    {
+        get
+        {
+            foreach (MemberRow one in Rows)
+            {
+                if (one.Status?.StateHash is not { Index: > 0, Hash: not null } own)
+                {
+                    continue;
+                }
+
+                foreach (MemberRow other in Rows)
+                {
+                    if (
+                        other.Status?.StateHash is { Hash: not null } theirs
+                        && theirs.Index == own.Index
+                        && theirs.Hash != own.Hash
+                    )
+                    {
+                        return (one, other);
+                    }
+                }
+            }
+
+            return null;
+        }
+    }
 
     /// <summary>Describes an unfinished rolling upgrade and its next step; null if no upgrade is in progress.</summary>
     public (string State, string Advice)? PendingUpgrade
@@ -130,10 +146,10 @@ internal sealed class ClusterView(
     public static async Task<ClusterView> TakeAsync(Session session, CancellationToken cancellationToken)
     {
         TimeSpan first = new[] { session.Timeout, 2 * session.ConnectTimeout, MaxFirstTimeout }.Min();
-        ClusterView view = await TakeAsync(session, first, [], cancellationToken);
+        ClusterView view = await TakeAsync(session, first, failed: [], cancellationToken);
         if (!view.HasReachableNode && first < session.Timeout)
         {
-            view = await TakeAsync(session, session.Timeout - first, [], cancellationToken);
+            view = await TakeAsync(session, session.Timeout - first, failed: [], cancellationToken);
         }
 
         MemberRow[] failed = [.. view.Rows.Where(row => row.Failure is not null)];
@@ -236,7 +252,8 @@ internal sealed class ClusterView(
         );
 
     /// <summary>
-    /// The node read its clock between the request and now, so only a time outside that span proves an offset.
+    /// How far a node's clock is ahead of this machine's. The node read its clock between the request and now, so only
+    /// a time outside that span proves an offset.
     /// </summary>
     private static TimeSpan OffsetOf(DateTime reported, DateTime sent)
     {
@@ -304,6 +321,9 @@ internal sealed class ClusterView(
         }
     }
 
+    /// <summary>
+    /// Makes a row for each member, with its response, and then rows for the responses that are left.
+    /// </summary>
     private static List<MemberRow> Merge(
         ClusterStatus? cluster,
         bool isFromLeader,
@@ -346,8 +366,8 @@ internal sealed class ClusterView(
                         response.Status?.Name,
                         response.Endpoint,
                         response.Status,
-                        null,
-                        false,
+                        Member: null,
+                        IsFromLeader: false,
                         response.Failure
                     )
                 );

@@ -42,10 +42,10 @@ internal sealed class ContextFile
     /// <summary>The names of all contexts, sorted.</summary>
     public IReadOnlyList<string> Names => [.. Contexts.Select(context => context.Key).Order(StringComparer.Ordinal)];
 
-    private JsonObject Contexts => Part("contexts");
+    private JsonObject Contexts => GetOrAddObject("contexts");
 
     /// <summary>The tokens saved by <c>kvctl login</c>, keyed by node address.</summary>
-    private JsonObject Tokens => Part("tokens");
+    private JsonObject Tokens => GetOrAddObject("tokens");
 
     /// <summary>
     /// Reads <c>$XDG_CONFIG_HOME/kvctl/contexts.json</c>, or <c>~/.config/kvctl/contexts.json</c>; a missing file has
@@ -80,21 +80,27 @@ internal sealed class ContextFile
 
     /// <summary>Returns the context with the given name.</summary>
     /// <exception cref="UsageException">The context does not exist.</exception>
-    public SavedContext Get(string name) =>
-        Contexts[name] is JsonObject context && Text(context, "endpoints") is { } endpoints
-            ? new SavedContext(endpoints, Text(context, "clusterId"), Text(context, "cacert"))
-            : throw new UsageException(
-                Names.Count == 0
-                    ? $"there is no context '{name}'; save one with kvctl context add NAME --endpoints URL,…"
-                    : $"there is no context '{name}'; there are {string.Join(", ", Names)}"
-            );
+    public SavedContext Get(string name)
+    {
+        if (Contexts[name] is JsonObject context && Text(context, "endpoints") is { } endpoints)
+        {
+            return new SavedContext(endpoints, Text(context, "clusterId"), Text(context, "cacert"));
+        }
+
+        throw new UsageException(
+            Names.Count == 0
+                ? $"there is no context '{name}'; save one with kvctl context add NAME --endpoints URL,…"
+                : $"there is no context '{name}'; there are {string.Join(", ", Names)}"
+        );
+    }
 
     /// <summary>Adds a context, or updates the existing context with that name.</summary>
     public void Set(string name, SavedContext context)
     {
         if (Contexts[name] is not JsonObject saved)
         {
-            Contexts[name] = saved = [];
+            saved = [];
+            Contexts[name] = saved;
         }
 
         saved["endpoints"] = context.Endpoints;
@@ -186,11 +192,12 @@ internal sealed class ContextFile
         }
     }
 
-    private JsonObject Part(string name)
+    private JsonObject GetOrAddObject(string name)
     {
         if (_root[name] is not JsonObject part)
         {
-            _root[name] = part = [];
+            part = [];
+            _root[name] = part;
         }
 
         return part;

@@ -145,14 +145,23 @@ internal sealed class GlobalOptions
         }
 
         var file = ContextFile.Read(io);
-        return (name ?? file.Current) is { } used && file.Get(used) is var context
-            ? new TargetCluster(
-                ParseEndpoints($"context {used}", context.Endpoints),
-                IsExplicit: true,
-                ClusterId(parsed, io) ?? context.ClusterId,
-                context
-            )
-            : new TargetCluster(ParseEndpoints("", DefaultEndpoints), IsExplicit: false, ClusterId(parsed, io));
+        string? contextName = name ?? file.Current;
+        if (contextName is null)
+        {
+            return new TargetCluster(
+                ParseEndpoints(source: "", DefaultEndpoints),
+                IsExplicit: false,
+                ClusterId(parsed, io)
+            );
+        }
+
+        SavedContext context = file.Get(contextName);
+        return new TargetCluster(
+            ParseEndpoints($"context {contextName}", context.Endpoints),
+            IsExplicit: true,
+            ClusterId(parsed, io) ?? context.ClusterId,
+            context
+        );
     }
 
     private static string? Path(ParseResult parsed, CommandIo io, TextOption option, string variable) =>
@@ -203,7 +212,12 @@ internal sealed class GlobalOptions
             }
         }
 
-        return endpoints.Count > 0 ? endpoints : throw new UsageException($"{source} names no endpoint");
+        if (endpoints.Count == 0)
+        {
+            throw new UsageException($"{source} names no endpoint");
+        }
+
+        return endpoints;
     }
 }
 

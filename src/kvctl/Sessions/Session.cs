@@ -96,9 +96,7 @@ internal sealed class Session : IDisposable
         {
             options.EndpointsAreGuesses = !HasExplicitEndpoints;
             options.ClusterId = ClusterId;
-            options.Fence = Io.Variable(FenceVariable) is { } fence
-                ? Fence.Parse(fence) ?? throw new UsageException($"{FenceVariable} must be NAME=TOKEN, not '{fence}'")
-                : null;
+            options.Fence = ReadFence();
         });
 
     /// <summary>Whether the command has begun to talk to the cluster.</summary>
@@ -138,8 +136,8 @@ internal sealed class Session : IDisposable
     }
 
     /// <summary>
-    /// Creates a client for a command line. The client uses only the given endpoints, and opens no session. Requests
-    /// fail fast if no node is listening.
+    /// Creates a client for a command line. The client uses only the given endpoints, and opens no exactly-once session
+    /// in the cluster. Requests fail fast if no node is listening.
     /// </summary>
     /// <exception cref="UsageException">The credentials are malformed.</exception>
     public RaftStoreClient Connect(Action<RaftStoreClientOptions> configure)
@@ -211,10 +209,15 @@ internal sealed class Session : IDisposable
     /// The runtime replaces invalid UTF-8 with U+FFFD. An argument that contains U+FFFD is refused, because its bytes
     /// may differ from what the user typed.
     /// </remarks>
-    public static byte[] Utf8Bytes(string what, string text) =>
-        text.Contains('\uFFFD')
-            ? throw new UsageException($"the {what} is not valid UTF-8")
-            : Encoding.UTF8.GetBytes(text);
+    public static byte[] Utf8Bytes(string what, string text)
+    {
+        if (text.Contains('\uFFFD'))
+        {
+            throw new UsageException($"the {what} is not valid UTF-8");
+        }
+
+        return Encoding.UTF8.GetBytes(text);
+    }
 
     /// <summary>
     /// Opens standard output or a pipe that is named in place of a file. If it is standard output, results go to
@@ -266,9 +269,10 @@ internal sealed class Session : IDisposable
         {
             cancellationToken.ThrowIfCancellationRequested();
             readBytes += bytes;
-            if (!IsJson && readBytes >> 20 > 0 && progress.TryPass())
+            long mebibytes = readBytes >> 20;
+            if (!IsJson && mebibytes > 0 && progress.TryPass())
             {
-                Note(describe(readBytes >> 20));
+                Note(describe(mebibytes));
             }
         };
     }
@@ -282,5 +286,16 @@ internal sealed class Session : IDisposable
         {
             Note($"warning: {warning}");
         }
+    }
+
+    /// <summary>The fencing token in <see cref="FenceVariable"/>; null if that variable is not set.</summary>
+    private Fence? ReadFence()
+    {
+        if (Io.Variable(FenceVariable) is not { } text)
+        {
+            return null;
+        }
+
+        return Fence.Parse(text) ?? throw new UsageException($"{FenceVariable} must be NAME=TOKEN, not '{text}'");
     }
 }

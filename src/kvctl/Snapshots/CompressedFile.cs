@@ -30,6 +30,7 @@ internal static class CompressedFile
             head.Read(0, piece.AsSpan(0, 4));
         }
 
+        // Recognize zip and gzip by their magic numbers.
         bool isZip = piece is [(byte)'P', (byte)'K', 3, 4, ..];
         if (!isZip && piece is not [0x1F, 0x8B, 8, ..])
         {
@@ -46,9 +47,12 @@ internal static class CompressedFile
                 ? new GZipStream(source, CompressionMode.Decompress, leaveOpen: true)
                 : OpenOnlyFile(zip);
             using IFile target = files.Open(TemporaryFile.PathOf(unpacked), FileOpenMode.ReadWrite);
-            for (int count; (count = content.Read(piece)) > 0; progress(count))
+            int count = content.Read(piece);
+            while (count > 0)
             {
                 target.Write(target.LengthBytes, piece.AsSpan(0, count));
+                progress(count);
+                count = content.Read(piece);
             }
 
             unfinished = null;

@@ -10,7 +10,7 @@ internal static class SnapshotCommand
 {
     private const string DefaultName = "n1";
 
-    private const string Kinds =
+    private const string FileHelp =
         "A snapshot of RaftStore or of etcd, or - for standard input. A stream is first copied into TMPDIR, and a zip or gzip file is unpacked there.";
 
     /// <summary>The server's default peer address.</summary>
@@ -85,7 +85,7 @@ internal static class SnapshotCommand
 
     private static Command CreateInspect()
     {
-        var file = new TextArgument("FILE", Kinds);
+        var file = new TextArgument("FILE", FileHelp);
         var keyFile = new TextOption(
             DataKeyFile.Option,
             "FILE",
@@ -114,7 +114,7 @@ internal static class SnapshotCommand
 
     private static Command CreateRestore()
     {
-        var file = new TextArgument("FILE", Kinds);
+        var file = new TextArgument("FILE", FileHelp);
         var command = new Command(
             "restore",
             "Creates a new cluster from a snapshot. It has one member and a new id. No running node is needed. Then start it: raftstore --name NAME "

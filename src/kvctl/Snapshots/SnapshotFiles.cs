@@ -47,6 +47,8 @@ internal static class SnapshotFiles
                 EtcdSnapshot? etcd = EtcdSnapshot.Recognizes(files, path)
                     ? EtcdSnapshot.Read(files, path, checksOnly: true, skipsHash, progress)
                     : null;
+
+                // A file in etcd's format has an origin only if RaftStore wrote it.
                 if (etcd is { Origin: null })
                 {
                     session.Warn(etcd.Warnings);
@@ -97,7 +99,7 @@ internal static class SnapshotFiles
                     session,
                     target,
                     backup?.Cluster ?? ClusterId.None,
-                    backup?.Metadata.LastIncluded ?? new EntryId(1, 1),
+                    backup?.Metadata.LastIncluded ?? new EntryId(Index: 1, Term: 1),
                     store.Current.Revision,
                     store
                 );
@@ -330,20 +332,20 @@ internal static class SnapshotFiles
         Json.Line(
             new(
                 file,
-                "etcd",
+                Source: "etcd",
                 etcd.Facts.Revision,
                 etcd.Facts.Keys,
-                etcd.Facts.StoredBytes,
+                Bytes: etcd.Facts.StoredBytes,
                 etcd.Leases,
-                etcd.Auth.Accounts.Count(),
-                etcd.Auth.Roles.Count(),
-                etcd.Auth.IsEnabled,
+                Users: etcd.Auth.Accounts.Count(),
+                Roles: etcd.Auth.Roles.Count(),
+                AuthEnabled: etcd.Auth.IsEnabled,
                 etcd.Warnings
             ),
             SnapshotJson.Default.EtcdSnapshotOutput
         );
 
-    private static string Origin(ClusterId from, KvView restored)
+    private static string DescribeSource(ClusterId from, KvView restored)
     {
         string keys = TextFormat.Count(restored.KeyCount, "key");
         AuthView auth = restored.Table<AuthView>();
@@ -360,7 +362,7 @@ internal static class SnapshotFiles
 
     private static string Restored(RestoredCluster plan, RestoreTarget target, ClusterId from, KvView restored) =>
         $"""
-            restored revision {restored.Revision} of {Origin(from, restored)}
+            restored revision {restored.Revision} of {DescribeSource(from, restored)}
             new cluster {plan.Cluster}, its only member {plan.Name}; its revision continues from {plan.Revision}
             all earlier revisions are compacted
             start it:  {plan.StartCommand(target.Data, target.KeyFile.Path)}
@@ -374,9 +376,9 @@ internal static class SnapshotFiles
                 plan.Name,
                 target.Data,
                 plan.Revision,
-                from == ClusterId.None ? null : from.ToString(),
-                restored.Revision,
-                restored.KeyCount
+                FromClusterId: from == ClusterId.None ? null : from.ToString(),
+                FromRevision: restored.Revision,
+                Keys: restored.KeyCount
             ),
             SnapshotJson.Default.RestoreOutput
         );

@@ -7,7 +7,7 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Kvctl.Snapshots;
 
-/// <summary><c>kvctl snapshot save</c>.</summary>
+/// <summary><c>kvctl snapshot save</c>: downloads a snapshot to a file or a pipe, and verifies it.</summary>
 internal static class SnapshotSaveCommand
 {
     public static async Task<int> RunAsync(Session session, string file, CancellationToken cancellationToken)
@@ -70,11 +70,13 @@ internal static class SnapshotSaveCommand
     /// <summary>Downloads to a temporary file, verifies and syncs it, then renames it.</summary>
     private static async Task SaveAsync(Session session, string file, CancellationToken cancellationToken)
     {
-        string path = Find(file);
+        string path = ResolveTarget(file);
 
         // The temporary file needs a unique name, because another backup to the same file may be running.
         string temporary = $"{path}.{Path.GetRandomFileName()}.tmp";
         IFileSystem files = LocalDisk.Open();
+
+        // The file is open twice: the stream below writes it, and this handle syncs it.
         using IFile written = Create(files, file, temporary);
         try
         {
@@ -96,7 +98,7 @@ internal static class SnapshotSaveCommand
             {
                 throw new DataDirectoryException(
                     temporary,
-                    -1,
+                    offsetBytes: -1,
                     $"it holds revision {backup.Facts.Revision}, but the node announced {received.Revision}"
                 );
             }
@@ -120,7 +122,7 @@ internal static class SnapshotSaveCommand
     /// <summary>
     /// The file to replace. A symbolic link is resolved to its target, so that the link itself is preserved.
     /// </summary>
-    private static string Find(string file)
+    private static string ResolveTarget(string file)
     {
         if (Directory.Exists(file))
         {

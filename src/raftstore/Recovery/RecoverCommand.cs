@@ -83,9 +83,12 @@ internal static class RecoverCommand
             return;
         }
 
-        string path = parsed.GetValue(data) is { Length: > 0 } given
-            ? Path.GetFullPath(given)
-            : throw new SettingsException($"{Name}: --data is missing: name the data directory to recover.");
+        if (parsed.GetValue(data) is not { Length: > 0 } given)
+        {
+            throw new SettingsException($"{Name}: --data is missing: name the data directory to recover.");
+        }
+
+        string path = Path.GetFullPath(given);
         if (parsed.GetValue(bump) < 0 || parsed.GetValue(before) < 0)
         {
             throw new SettingsException($"{Name}: {NotANumber(parsed.GetValue(bump) < 0 ? bump : before)}");
@@ -132,7 +135,7 @@ internal static class RecoverCommand
         if (!files.DirectoryExists(path))
         {
             // Fail here, because DataDirectory.Open would create the missing directory.
-            throw new DataDirectoryException(path, -1, "there is no such directory: correct --data");
+            throw new DataDirectoryException(path, offsetBytes: -1, "there is no such directory: correct --data");
         }
 
         using DataDirectory directory = DataDirectory.Open(files, path, requiresLog: false, LoadKeys(keyFile, path));
@@ -140,7 +143,7 @@ internal static class RecoverCommand
         {
             throw new DataDirectoryException(
                 path,
-                -1,
+                offsetBytes: -1,
                 $"{replica.Name} is a read replica, and may be far behind the voters",
                 "Recover a voter's directory. If none has survived, add --from-read-replica"
             );
@@ -149,7 +152,10 @@ internal static class RecoverCommand
         QuorumLossRecovery state = QuorumLossRecovery.Read(files, directory, beforeIndex ?? long.MaxValue);
         bool mayLoseEntries = state.Damage is { MayLoseEntries: true };
         long lastKnownIndex = state.Damage?.LastLostIndex ?? state.Last.Index;
-        if (beforeIndex <= state.Snapshot.Index || beforeIndex > state.Last.Index + (mayLoseEntries ? 1 : 0))
+
+        // --before-entry must name an entry in the log, or the first entry that the damage may have lost.
+        long maxBeforeIndex = mayLoseEntries ? state.Last.Index + 1 : state.Last.Index;
+        if (beforeIndex is not null && (beforeIndex <= state.Snapshot.Index || beforeIndex > maxBeforeIndex))
         {
             throw new SettingsException(
                 $"{Name}: this directory's log has the entries after {state.Snapshot.Index}, up to {state.Last.Index}, so it cannot stop before {beforeIndex}. "
@@ -162,7 +168,7 @@ internal static class RecoverCommand
         )?.PeerAddress
             ?? throw new DataDirectoryException(
                 path,
-                -1,
+                offsetBytes: -1,
                 $"node {state.Identity.Name} is not a member of its cluster, according to this directory: it was removed, or had not joined yet. Use another "
                     + $"member's directory"
             );
@@ -170,7 +176,7 @@ internal static class RecoverCommand
         // Count one revision for each entry that is skipped or lost. Recovery discards these entries, but the old
         // cluster may have applied them.
         KvView view = state.Store.Current;
-        (long, long) last = (lastKnownIndex, view.Revision + lastKnownIndex - view.AppliedIndex);
+        (long Index, long Revision) last = (lastKnownIndex, view.Revision + lastKnownIndex - view.AppliedIndex);
         long nowMs = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
         RestoredCluster plan = RestoredCluster.Create(
             state.Identity.Cluster,
@@ -183,7 +189,7 @@ internal static class RecoverCommand
         RecoveryReport.Write(output, path, state, plan);
         if (mayLoseEntries && beforeIndex is null)
         {
-            Offer(path, keyFile, state.Last.Index + 1, isDryRun, output);
+            ExplainHowToAcceptLoss(path, keyFile, state.Last.Index + 1, isDryRun, output);
         }
 
         if (isDryRun)
@@ -219,7 +225,13 @@ internal static class RecoverCommand
     /// Says how to accept the loss of entries. A script that expects an intact directory must not give them up unasked.
     /// </summary>
     /// <exception cref="DataDirectoryException">This is not a dry run.</exception>
-    private static void Offer(string path, string? keyFile, long firstLostIndex, bool isDryRun, TextWriter output)
+    private static void ExplainHowToAcceptLoss(
+        string path,
+        string? keyFile,
+        long firstLostIndex,
+        bool isDryRun,
+        TextWriter output
+    )
     {
         string keyFlag = keyFile is null ? "" : $" --data-key-file {keyFile}";
         string advice =
@@ -229,7 +241,7 @@ internal static class RecoverCommand
             output.Flush();
             throw new DataDirectoryException(
                 path,
-                -1,
+                offsetBytes: -1,
                 "nothing was changed, because the directory is damaged and entries may be lost",
                 advice
             );

@@ -19,6 +19,15 @@ internal sealed class ChunkedGrpcResponse
     /// <summary>The size of gRPC's message prefix: a compression flag and the message's length.</summary>
     public const int PrefixBytes = 5;
 
+    // Field numbers from etcd's rpc.proto.
+    private const int RangeKvsField = 2;
+    private const int DeletePrevKvsField = 3;
+    private const int TxnResponsesField = 3;
+    private const int ResponseRangeField = 1;
+    private const int ResponsePutField = 2;
+    private const int ResponseDeleteRangeField = 3;
+    private const int ResponseTxnField = 4;
+
     private readonly ArrayBufferWriter<byte> _scratch = new();
 
     /// <summary>
@@ -42,7 +51,7 @@ internal sealed class ChunkedGrpcResponse
         await context.Response.StartAsync(context.RequestAborted);
         using PoolingArrayBufferWriter<byte> chunk = new();
         Span<byte> prefix = chunk.GetSpan(PrefixBytes);
-        prefix[0] = 0;
+        prefix[0] = 0; // Not compressed.
         BinaryPrimitives.WriteUInt32BigEndian(prefix[1..], (uint)message._length);
         chunk.Advance(PrefixBytes);
         foreach ((ReadOnlyMemory<byte> bytes, DeferredKeyValueList? items, int field) in message._parts)
@@ -55,6 +64,8 @@ internal sealed class ChunkedGrpcResponse
             }
 
             chunk.Write(bytes.Span);
+
+            // WriteChunk encodes the next items, and returns false while more remain.
             while (items?.WriteChunk(chunk, field) == false || chunk.WrittenCount >= ResponseMemoryLimiter.ChunkBytes)
             {
                 await FlushAsync(context, chunk);
@@ -76,14 +87,16 @@ internal sealed class ChunkedGrpcResponse
     {
         // Write up to twice the chunk size at once: a chunk ends with a whole item, so it usually exceeds ChunkBytes a
         // little.
-        for (int length; !bytes.IsEmpty; bytes = bytes[length..])
+        while (!bytes.IsEmpty)
         {
-            length = Math.Min(bytes.Length, 2 * ResponseMemoryLimiter.ChunkBytes);
+            int length = Math.Min(bytes.Length, 2 * ResponseMemoryLimiter.ChunkBytes);
             FlushResult flushed = await context.Response.BodyWriter.WriteAsync(bytes[..length], context.RequestAborted);
             if (flushed.IsCompleted)
             {
                 throw new OperationCanceledException();
             }
+
+            bytes = bytes[length..];
         }
     }
 
@@ -95,7 +108,7 @@ internal sealed class ChunkedGrpcResponse
             AddBytes(EtcdMarshaller<T>.Encode(response, _scratch));
             foreach (DeferredKeyValueList items in DeferredKeyValueList.In(response))
             {
-                _parts.Add((default, items, response is RangeResponse ? 2 : 3));
+                _parts.Add((default, items, response is RangeResponse ? RangeKvsField : DeletePrevKvsField));
                 _length += items.EncodedBytes;
             }
 
@@ -105,7 +118,7 @@ internal sealed class ChunkedGrpcResponse
         Add(transaction with { Responses = null });
         foreach (ResponseOp operation in operations)
         {
-            AddField(3, () => AddOperation(operation));
+            AddField(TxnResponsesField, () => AddOperation(operation));
         }
     }
 
@@ -113,10 +126,10 @@ internal sealed class ChunkedGrpcResponse
     {
         (int field, Action add) = operation switch
         {
-            { ResponseRange: { } range } => (1, () => Add(range)),
-            { ResponsePut: { } put } => (2, () => Add(put)),
-            { ResponseDeleteRange: { } delete } => (3, () => Add(delete)),
-            _ => (4, new Action(() => Add(operation.ResponseTxn!))),
+            { ResponseRange: { } range } => (ResponseRangeField, () => Add(range)),
+            { ResponsePut: { } put } => (ResponsePutField, () => Add(put)),
+            { ResponseDeleteRange: { } delete } => (ResponseDeleteRangeField, () => Add(delete)),
+            _ => (ResponseTxnField, new Action(() => Add(operation.ResponseTxn!))),
         };
         AddField(field, add);
     }

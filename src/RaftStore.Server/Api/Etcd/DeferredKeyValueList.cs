@@ -120,7 +120,8 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
     }
 
     /// <summary>
-    /// All ranges of a request share one allowance, because a transaction can have thousands of short ones.
+    /// Counts bytes against what a request may copy without a charge, and returns true if they fit. All ranges of a
+    /// request share one allowance, because a transaction can have thousands of short ones.
     /// </summary>
     private static bool TryTakeFreeBytes(HttpContext http, long bytes)
     {
@@ -130,8 +131,8 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
     }
 
     /// <summary>
-    /// A request keeps only its first long sort, because a transaction can have thousands. The others are repeated when
-    /// they are sent, one at a time.
+    /// Reserves the memory to sort a range. A request keeps only its first long sort, because a transaction can have
+    /// thousands. The others are repeated when they are sent, one at a time.
     /// </summary>
     /// <returns>True if the sorted items may stay in memory until they are sent.</returns>
     private static async ValueTask<bool> ReserveSortAsync(HttpContext http, long bytes, MemoryLimiter responses)
@@ -143,6 +144,7 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
             throw EtcdErrors.OfMemory(refused);
         }
 
+        // The first sort keeps its reservation to itself. The later ones share the largest of theirs.
         http.Items[SharedSortBytes] = isFirst ? 0 : Math.Max(bytes, sharedBytes);
         return isFirst;
     }

@@ -55,13 +55,14 @@ internal sealed class EtcdAuthService(
             request.Password ?? "",
             call.Cancelled
         );
-        return made is not null
-            ? new AuthenticateResponse { Header = node.Header(), Token = made.Token }
-            : throw (
-                refused!.Type == ProblemType.Unauthenticated
-                    ? EtcdErrors.WrongPassword(refused)
-                    : EtcdErrors.Of(refused)
-            );
+        if (made is null)
+        {
+            throw refused!.Type == ProblemType.Unauthenticated
+                ? EtcdErrors.WrongPassword(refused)
+                : EtcdErrors.Of(refused);
+        }
+
+        return new AuthenticateResponse { Header = node.Header(), Token = made.Token };
     }
 
     /// <summary>Creates a user.</summary>
@@ -71,10 +72,14 @@ internal sealed class EtcdAuthService(
         string hash =
             request.Options?.NoPassword == true ? "" : await HashAsync(request.Password, request.HashedPassword);
         return await ChangeAsync(call, [name], rules =>
-            rules.FindUser(name) is null
-                ? AuthService.ChangeUser(rules, name, hash, roles: [])
-                : throw EtcdErrors.Precondition("user name already exists")
-        );
+        {
+            if (rules.FindUser(name) is not null)
+            {
+                throw EtcdErrors.Precondition("user name already exists");
+            }
+
+            return AuthService.ChangeUser(rules, name, hash, roles: []);
+        });
     }
 
     /// <summary>
@@ -93,7 +98,12 @@ internal sealed class EtcdAuthService(
                     null
                 )
         );
-        return refused is null ? new HeaderResponse { Header = node.Header() } : throw EtcdErrors.Of(refused);
+        if (refused is not null)
+        {
+            throw EtcdErrors.Of(refused);
+        }
+
+        return new HeaderResponse { Header = node.Header() };
     }
 
     /// <summary>Returns a user's roles. Users may always read their own roles.</summary>
@@ -126,10 +136,14 @@ internal sealed class EtcdAuthService(
     /// <summary>Deletes a user.</summary>
     public Task<HeaderResponse> DeleteUserAsync(EtcdCall call, AuthNameRequest request) =>
         ChangeAsync(call, [request.Name], rules =>
-            rules.IsEnabled && request.Name == AuthRole.Root
-                ? throw EtcdErrors.InvalidAuthManagement()
-                : AuthChangeResult.Remove(rules, FindUser(rules, request.Name))
-        );
+        {
+            if (rules.IsEnabled && request.Name == AuthRole.Root)
+            {
+                throw EtcdErrors.InvalidAuthManagement();
+            }
+
+            return AuthChangeResult.Remove(rules, FindUser(rules, request.Name));
+        });
 
     /// <summary>Grants a role to a user.</summary>
     public Task<HeaderResponse> GrantRoleAsync(EtcdCall call, UserGrantRoleRequest request) =>
@@ -150,9 +164,18 @@ internal sealed class EtcdAuthService(
             }
 
             AuthAccount user = FindUser(rules, request.Name);
-            return user.Roles.Contains(request.Role)
-                ? AuthChangeResult.Put(rules, user with { Roles = [.. user.Roles.Where(name => name != request.Role)] })
-                : throw EtcdErrors.Precondition("role is not granted to the user");
+            if (!user.Roles.Contains(request.Role))
+            {
+                throw EtcdErrors.Precondition("role is not granted to the user");
+            }
+
+            return AuthChangeResult.Put(
+                rules,
+                user with
+                {
+                    Roles = [.. user.Roles.Where(name => name != request.Role)],
+                }
+            );
         });
 
     /// <summary>Creates a role without permissions.</summary>
@@ -160,18 +183,23 @@ internal sealed class EtcdAuthService(
     {
         string name = CheckName(request.Name, "role name is empty");
         return ChangeAsync(call, [name], rules =>
-            rules.FindRole(name) is null
-                ? AuthChangeResult.Put(rules, new AuthRole(name, [], AdminPermissions.None))
-                : throw EtcdErrors.Precondition("role name already exists")
-        );
+        {
+            if (rules.FindRole(name) is not null)
+            {
+                throw EtcdErrors.Precondition("role name already exists");
+            }
+
+            return AuthChangeResult.Put(rules, new AuthRole(name, [], AdminPermissions.None));
+        });
     }
 
     /// <summary>Returns a role's permissions. Users may always read the roles that they have.</summary>
     public async Task<AuthRoleGetResponse> GetRoleAsync(EtcdCall call, AuthRoleRequest request)
     {
         AuthView rules = await ReadAsync(call, RequiredPermission.Authenticated);
+        bool hasRole = rules.Find(call.Service.Caller.Account)?.Roles.Contains(request.Role) == true;
         if (
-            rules.Find(call.Service.Caller.Account)?.Roles.Contains(request.Role) != true
+            !hasRole
             && permissions.Check(call.Service with { Permission = RequiredPermission.Auth }, rules) is { } refused
         )
         {
@@ -195,10 +223,14 @@ internal sealed class EtcdAuthService(
     /// <summary>Deletes a role, and revokes it from all users and tokens.</summary>
     public Task<HeaderResponse> DeleteRoleAsync(EtcdCall call, AuthRoleRequest request) =>
         ChangeAsync(call, [request.Role], rules =>
-            rules.IsEnabled && request.Role == AuthRole.Root
-                ? throw EtcdErrors.InvalidAuthManagement()
-                : AuthService.RemoveRole(rules, FindRole(rules, request.Role))
-        );
+        {
+            if (rules.IsEnabled && request.Role == AuthRole.Root)
+            {
+                throw EtcdErrors.InvalidAuthManagement();
+            }
+
+            return AuthService.RemoveRole(rules, FindRole(rules, request.Role));
+        });
 
     /// <summary>
     /// Grants a role a permission for a range. If the role already has a permission for the same range, the new
@@ -207,10 +239,11 @@ internal sealed class EtcdAuthService(
     public Task<HeaderResponse> GrantPermissionAsync(EtcdCall call, RoleGrantPermissionRequest request)
     {
         Permission asked = request.Perm ?? throw EtcdErrors.Invalid("permission not given");
-        KvRange keys =
-            !asked.Key.IsEmpty && EtcdMessages.ToRange(asked.Key, asked.RangeEnd) is { IsEmpty: false } range
-                ? range
-                : throw EtcdErrors.InvalidAuthManagement();
+        if (asked.Key.IsEmpty || EtcdMessages.ToRange(asked.Key, asked.RangeEnd) is not { IsEmpty: false } keys)
+        {
+            throw EtcdErrors.InvalidAuthManagement();
+        }
+
         KeyPermission granted = new(
             keys,
             asked.PermType switch
@@ -226,11 +259,14 @@ internal sealed class EtcdAuthService(
             AuthRole role = FindRole(rules, request.Name);
             IEnumerable<KeyPermission> others = role.Permissions.Where(permission => !permission.Keys.IsSameAs(keys));
             role = role with { Permissions = [.. others, granted] };
-            return role.EncodedBytes <= AuthRecord.MaxBytes
-                ? AuthChangeResult.Put(rules, role)
-                : throw EtcdErrors.Invalid(
+            if (role.EncodedBytes > AuthRecord.MaxBytes)
+            {
+                throw EtcdErrors.Invalid(
                     $"the permissions of a role may take {AuthRecord.MaxBytes} bytes; give the user a second role"
                 );
+            }
+
+            return AuthChangeResult.Put(rules, role);
         });
     }
 
@@ -239,20 +275,17 @@ internal sealed class EtcdAuthService(
         ChangeAsync(call, [request.Role], rules =>
         {
             AuthRole role = FindRole(rules, request.Role);
-            KeyPermission[] rest =
-            [
-                .. role.Permissions.Where(permission =>
-                    ToMessage(permission) is var granted
-                    && !(
-                        granted.Key.Span.SequenceEqual(request.Key.Span)
-                        && granted.RangeEnd.Span.SequenceEqual(request.RangeEnd.Span)
-                    )
-                ),
-            ];
-            return rest.Length < role.Permissions.Count
-                ? AuthChangeResult.Put(rules, role with { Permissions = rest })
-                : throw EtcdErrors.Precondition("permission is not granted to the role");
+            KeyPermission[] rest = [.. role.Permissions.Where(permission => !HasRange(ToMessage(permission), request))];
+            if (rest.Length == role.Permissions.Count)
+            {
+                throw EtcdErrors.Precondition("permission is not granted to the role");
+            }
+
+            return AuthChangeResult.Put(rules, role with { Permissions = rest });
         });
+
+    private static bool HasRange(Permission granted, AuthRoleRequest request) =>
+        granted.Key.Span.SequenceEqual(request.Key.Span) && granted.RangeEnd.Span.SequenceEqual(request.RangeEnd.Span);
 
     private static AuthChangeResult Enable(AuthView rules)
     {
@@ -265,11 +298,11 @@ internal sealed class EtcdAuthService(
         return new AuthChangeResult(new AuthChange(rules.Revision, IsEnabled: true), null);
     }
 
-    private static string CheckName(string? name, string empty)
+    private static string CheckName(string? name, string errorIfEmpty)
     {
         if (string.IsNullOrEmpty(name))
         {
-            throw EtcdErrors.Invalid(empty);
+            throw EtcdErrors.Invalid(errorIfEmpty);
         }
 
         if (!AuthRecord.IsName(name))

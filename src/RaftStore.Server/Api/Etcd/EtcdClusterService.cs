@@ -51,7 +51,7 @@ internal sealed class EtcdClusterService(
 
         NewMember added = new(peer, peer, Client: null, AutoPromote: !request.IsLearner, Instance: 0);
         MemberChangeOutcome outcome = await members.AddAsync(call.Service, added, NodeId.None, force: true);
-        Throw(outcome);
+        MembersOrThrow(outcome);
         return new MemberAddResponse
         {
             Header = Header(),
@@ -62,12 +62,12 @@ internal sealed class EtcdClusterService(
 
     /// <summary>Removes a member.</summary>
     public async Task<MembersResponse> RemoveAsync(EtcdCall call, MemberIdRequest request) =>
-        ToResponse(Throw(await members.RemoveAsync(call.Service, Find(request.Id), force: false)));
+        ToResponse(MembersOrThrow(await members.RemoveAsync(call.Service, Find(request.Id), force: false)));
 
     /// <summary>Changes a member's peer address.</summary>
     public async Task<MembersResponse> UpdateAsync(EtcdCall call, MemberUpdateRequest request) =>
         ToResponse(
-            Throw(
+            MembersOrThrow(
                 await members.MoveAsync(
                     call.Service,
                     Find(request.Id),
@@ -87,24 +87,40 @@ internal sealed class EtcdClusterService(
             throw EtcdErrors.Precondition("can only promote a learner member, not a read replica");
         }
 
-        MemberChangeOutcome outcome = node.Members.IsLearner(id)
-            ? await members.PromoteAsync(call.Service, id, force: false)
-            : throw EtcdErrors.Precondition("can only promote a learner member");
-        return outcome.Outcome.Result == Node.AdminResult.NotCaughtUp
-            ? throw EtcdErrors.Precondition("can only promote a learner member which is in sync with leader")
-            : ToResponse(Throw(outcome));
+        if (!node.Members.IsLearner(id))
+        {
+            throw EtcdErrors.Precondition("can only promote a learner member");
+        }
+
+        MemberChangeOutcome outcome = await members.PromoteAsync(call.Service, id, force: false);
+        if (outcome.Outcome.Result == Node.AdminResult.NotCaughtUp)
+        {
+            throw EtcdErrors.Precondition("can only promote a learner member which is in sync with leader");
+        }
+
+        return ToResponse(MembersOrThrow(outcome));
     }
 
-    private static Configuration Throw(in MemberChangeOutcome outcome) =>
-        outcome.Problem is { } refused ? throw EtcdErrors.Of(refused) : outcome.Members;
+    private static Configuration MembersOrThrow(in MemberChangeOutcome outcome)
+    {
+        EtcdErrors.ThrowIfAny(outcome.Problem);
+        return outcome.Members;
+    }
 
-    private static string ToAddress(List<string>? urls) =>
-        urls is [var url, ..]
-        && Uri.TryCreate(url, UriKind.Absolute, out Uri? peer)
-        && peer.Port > 0
-        && HostPort.TryParse($"{peer.Host}:{peer.Port}", out HostPort address)
-            ? address.ToString()
-            : throw EtcdErrors.Invalid("given member URLs are invalid");
+    private static string ToAddress(List<string>? urls)
+    {
+        if (
+            urls is [var url, ..]
+            && Uri.TryCreate(url, UriKind.Absolute, out Uri? peer)
+            && peer.Port > 0
+            && HostPort.TryParse($"{peer.Host}:{peer.Port}", out HostPort address)
+        )
+        {
+            return address.ToString();
+        }
+
+        throw EtcdErrors.Invalid("given member URLs are invalid");
+    }
 
     private List<EtcdMember> ToMessages(Configuration configuration) =>
         [.. configuration.Members.Select(member => ToMessage(configuration, member))];
@@ -121,8 +137,14 @@ internal sealed class EtcdClusterService(
 
     private NodeId Find(ulong id)
     {
+        // etcd's ids have 64 bits, and ours have 32. An id that does not fit belongs to no member.
         NodeId member = new(unchecked((uint)id));
-        return member.Value == id && node.Members!.IsMember(member) ? member : throw EtcdErrors.MemberNotFound();
+        if (member.Value != id || !node.Members!.IsMember(member))
+        {
+            throw EtcdErrors.MemberNotFound();
+        }
+
+        return member;
     }
 
     private ResponseHeader Header() => node.HeaderAt(0);

@@ -70,7 +70,12 @@ internal sealed class EtcdElectionService(
 
         // The finished response gets its own permit.
         permit?.Dispose();
-        return found.Kv is null ? throw EtcdErrors.Unknown("election: no leader") : found;
+        if (found.Kv is null)
+        {
+            throw EtcdErrors.Unknown("election: no leader");
+        }
+
+        return found;
     }
 
     /// <summary>
@@ -93,6 +98,8 @@ internal sealed class EtcdElectionService(
                 new WatchQuery(KvRange.Only(leader.Key)),
                 revision
             );
+
+            // Follow the leader's key until it is deleted (version 0) or gets another lease.
             await foreach (
                 KeyValue version in versions.TakeWhile(version => version.Lease == leader.Lease && version.Version > 0)
             )
@@ -146,7 +153,7 @@ internal sealed class EtcdElectionService(
         LeaderResponse response = new() { Header = node.HeaderAt(view.Revision) };
         if (
             view.Locks.Holder(name.Span) is not { } holder
-            || !read.Reader!.TryGet(holder.Key.Span, view.Revision, 0, out _, out int valueBytes, out _)
+            || !read.Reader!.TryGet(holder.Key.Span, view.Revision, maxValueBytes: 0, out _, out int valueBytes, out _)
         )
         {
             return (response, null);
@@ -229,6 +236,8 @@ internal sealed class EtcdElectionService(
         changes.Owner.MemoryOwner = call.MemoryOwner;
         WatchReader reader = new(changes);
         List<WatchedRevision> messages = [];
+
+        // ResumeAt is set when the watch ends.
         while (changes.ResumeAt == 0)
         {
             if (changes.IsStalled)

@@ -88,9 +88,8 @@ internal sealed class EtcdErrorFormat : IErrorFormat
         if (!response.HasStarted && error.Trailers.GetValue(EtcdErrors.PushbackKey) is { } pushbackMs)
         {
             CopyTrailers(error, response.Headers);
-            response.Headers.RetryAfter = (int.Parse(pushbackMs, CultureInfo.InvariantCulture) / 1000).ToString(
-                CultureInfo.InvariantCulture
-            );
+            int seconds = int.Parse(pushbackMs, CultureInfo.InvariantCulture) / 1000;
+            response.Headers.RetryAfter = seconds.ToString(CultureInfo.InvariantCulture);
         }
 
         if (isStream)
@@ -202,8 +201,8 @@ internal sealed class EtcdErrorFormat : IErrorFormat
             { StatusCode: StatusCode.Unauthenticated } => ProblemType.Unauthenticated.Name,
             { StatusCode: StatusCode.Cancelled or StatusCode.DeadlineExceeded } => AuditEntry.Cancelled,
 
-            // The gRPC library's text. EtcdMethodMapper passes it no other exception than that of a client who has
-            // left.
+            // The gRPC library uses this text for any exception. EtcdMethodMapper lets an exception through only if the
+            // client has left.
             { StatusCode: StatusCode.Unknown, Detail: "Exception was thrown by handler." } => AuditEntry.Cancelled,
             _ when EtcdErrors.IsWrongPassword(status) => ProblemType.Unauthenticated.Name,
             _ when status.Detail == EtcdErrors.CredentialEnded().Status.Detail => ProblemType.Unauthenticated.Name,

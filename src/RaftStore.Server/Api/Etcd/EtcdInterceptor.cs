@@ -72,12 +72,14 @@ internal sealed class EtcdInterceptor(NodeService node, Authorizer permissions, 
                 MemoryOwner = ResponseMemoryLimiter.OwnerOf(context),
             }
         );
-        Task ending = WaitForEndAsync(WantsLeader(context), end.Token);
+        Task leaderLostOrCancelled = WaitForEndAsync(WantsLeader(context), end.Token);
         Caller caller = call.Service.Caller;
+
+        // An anonymous caller has no credential that could be revoked.
         Task revoked = caller.IsAuthenticated
             ? permissions.WhenDeniedAsync(caller, static granted => granted.IsAuthenticated, end.Token)
-            : ending;
-        Task first = await Task.WhenAny(responding, ending, revoked);
+            : leaderLostOrCancelled;
+        Task first = await Task.WhenAny(responding, leaderLostOrCancelled, revoked);
         bool hasLostCredential =
             caller.IsAuthenticated
             && !end.IsCancellationRequested
@@ -130,13 +132,15 @@ internal sealed class EtcdInterceptor(NodeService node, Authorizer permissions, 
             is AccessDeniedException { IsAuthenticated: false }
                 or RpcException { StatusCode: StatusCode.Unauthenticated };
 
-    /// <summary>Completes when a stream is cancelled, or has been without the leader that it wants.</summary>
+    /// <summary>
+    /// Completes when a stream is cancelled, or if it requires a leader and there has been none for too long.
+    /// </summary>
     private async Task WaitForEndAsync(bool wantsLeader, CancellationToken cancelled)
     {
-        Task ending = wantsLeader
+        Task leaderLostOrCancelled = wantsLeader
             ? node.WhenLeaderIsLostAsync(MaxTimeouts * settings.MinElectionTimeoutMs).WaitAsync(cancelled)
             : node.Host.DelayAsync(Timeout.Infinite, cancelled);
-        await ending.SuppressThrowing();
+        await leaderLostOrCancelled.SuppressThrowing();
     }
 
     private void CheckLeader(HttpContext context)

@@ -17,8 +17,8 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
     {
         RangeQuery query = EtcdMessages.ToQuery(request);
         call.Service.Audit?.Note(query.Range, KeyAccess.Read);
-        bool isShort = request.RangeEnd.IsEmpty && query is { IsSimple: true, CountOnly: false, KeysOnly: false };
-        ReadOutcome read = isShort
+        bool isSingleKey = request.RangeEnd.IsEmpty && query is { IsSimple: true, CountOnly: false, KeysOnly: false };
+        ReadOutcome read = isSingleKey
             ? await store.ReadAsync(call.Service, ConstraintsOf(request), ContinuationThread.EventLoop)
             : await store.ScanAsync(call.Service, ConstraintsOf(request));
         KvReader reader = read.Reader ?? throw ErrorOf(call, query, read.Problem!);
@@ -26,7 +26,7 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
         try
         {
             ResponseHeader header = node.HeaderAt(reader.View.Revision);
-            if (isShort)
+            if (isSingleKey)
             {
                 bool exists = reader.TryGet(
                     request.Key.Span,
@@ -36,6 +36,8 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
                     out int valueBytes,
                     out _
                 );
+
+                // The lengths differ if TryGet left out a long value. The general path below then reads it.
                 if (valueBytes == item.Value.Length)
                 {
                     return new RangeResponse
@@ -51,7 +53,8 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
             }
 
             call.Http?.Features.Get<ApiRequest>()?.ListedRange = query.Range;
-            return response = await ReadAsync(call, reader.Read(query), store) with { Header = header };
+            response = await ReadAsync(call, reader.Read(query), store) with { Header = header };
+            return response;
         }
         finally
         {
@@ -169,7 +172,12 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
     /// <summary>Drops the history before a revision.</summary>
     public async Task<CompactionResponse> CompactAsync(EtcdCall call, CompactionRequest request)
     {
-        long revision = request.Revision >= 0 ? request.Revision : throw EtcdErrors.Compacted();
+        long revision = request.Revision;
+        if (revision < 0)
+        {
+            throw EtcdErrors.Compacted();
+        }
+
         call.Service.Audit?.NoteAbout($"compact to {revision}");
         ChangeOutcome outcome = await store.WriteAsync(call.Service, new CompactCommand(revision));
         EtcdErrors.ThrowIfAny(outcome.Problem);
@@ -240,7 +248,8 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
         T? response = null;
         try
         {
-            return response = await make();
+            response = await make();
+            return response;
         }
         catch (Exception lost) when (hasWritten && lost is RevisionCompactedException or RpcException)
         {
@@ -255,14 +264,13 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
     /// <summary>
     /// Converts a read error. A caller without read permission must not learn whether the revision was compacted.
     /// </summary>
-    private RpcException ErrorOf(EtcdCall call, RangeQuery query, Problem problem) =>
-        EtcdErrors.Of(
-            problem.Type.Status
-                is not (StatusCodes.Status401Unauthorized or >= StatusCodes.Status500InternalServerError)
-            && !store.MayStillRead(call.Service, query.Range)
-                ? Authorizer.Refuse(true)
-                : problem
-        );
+    private RpcException ErrorOf(EtcdCall call, RangeQuery query, Problem problem)
+    {
+        bool isSafeToShow =
+            problem.Type.Status is StatusCodes.Status401Unauthorized or >= StatusCodes.Status500InternalServerError
+            || store.MayStillRead(call.Service, query.Range);
+        return EtcdErrors.Of(isSafeToShow ? problem : Authorizer.Refuse(isAuthenticated: true));
+    }
 
     private static ReadConstraints ConstraintsOf(RangeRequest request) =>
         new(request.Serializable, Revision: request.Revision > 0 ? request.Revision : null) { ReadsKeys = true };

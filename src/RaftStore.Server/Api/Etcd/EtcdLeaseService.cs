@@ -20,15 +20,18 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
     private const int RenewalBytes = 1536;
 
     /// <summary>
-    /// A response that waits no longer than this for its turn still has the whole TTL, in milliseconds. The leader
-    /// allows for that delay.
+    /// A renewal's response may wait this many milliseconds behind earlier responses, and still report the whole TTL.
+    /// The leader allows for that delay.
     /// </summary>
     private const int MaxLateMs = Node.LeaseReport.ResponseTimeMs / 2;
 
     /// <summary>The memory overhead of a key or a lease in a response.</summary>
     private const int ItemBytes = 32;
 
-    /// <summary>The minimum TTL is 1.5 election timeouts, so that a lease does not expire during an election.</summary>
+    /// <summary>
+    /// The minimum TTL is 1.5 election timeouts, so that a lease does not expire during an election. It is rounded up
+    /// to whole seconds.
+    /// </summary>
     private long MinTtl => ((settings.MinElectionTimeoutMs * 3 / 2) + 999) / 1000;
 
     /// <summary>Grants a lease.</summary>
@@ -170,7 +173,7 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
         AccountPermissions permissions = view.Permissions;
         if (!permissions.IsUnrestricted && !view.Table<LeasesView>().All.All(lease => lease.MayBeReadBy(permissions)))
         {
-            throw EtcdErrors.Of(Authorizer.Refuse(true));
+            throw EtcdErrors.Of(Authorizer.Refuse(isAuthenticated: true));
         }
 
         return new LeaseLeasesResponse
@@ -187,13 +190,16 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
         // header's revision.
         ResponseHeader header = node.Header();
         ChangeOutcome outcome = await RenewAsync(call, id);
-        long renewedMs = previous.IsCompleted ? long.MaxValue : node.Host.Clock.NowMs;
+        long? renewedMs = previous.IsCompleted ? null : node.Host.Clock.NowMs;
         await previous;
 
         // A renewal in memory can overtake one that waits for the log. The client counts the TTL from the response, so
         // it gets only the time that is left.
-        long lateMs = node.Host.Clock.NowMs - renewedMs is > MaxLateMs and long waitedMs ? waitedMs : 0;
-        if (outcome.Result.Lease?.TtlMs - lateMs < KvLease.MinTtlMs && !call.Cancelled.IsCancellationRequested)
+        long nowMs = node.Host.Clock.NowMs;
+        long waitedMs = nowMs - (renewedMs ?? nowMs);
+        long lateMs = waitedMs > MaxLateMs ? waitedMs : 0;
+        bool isNearlyExpired = outcome.Result.Lease is { } renewed && renewed.TtlMs - lateMs < KvLease.MinTtlMs;
+        if (isNearlyExpired && !call.Cancelled.IsCancellationRequested)
         {
             outcome = await RenewAsync(call, id);
             lateMs = 0;
@@ -201,17 +207,22 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
 
         // Report a TTL of 0 if the lease does not exist or the caller may not renew it. Returning an error would end
         // the stream, and the client's other leases would no longer be renewed.
-        return
+        if (
             outcome.Problem is { } refused
             && refused.Type != ProblemType.LeaseNotFound
             && refused.Type != ProblemType.Forbidden
-            ? throw EtcdErrors.Of(refused)
-            : new LeaseKeepAliveResponse
-            {
-                Header = header,
-                Id = id,
-                Ttl = (outcome.Result.Lease?.TtlMs - lateMs ?? 0) / 1000,
-            };
+        )
+        {
+            throw EtcdErrors.Of(refused);
+        }
+
+        long remainingMs = outcome.Result.Lease is { } lease ? lease.TtlMs - lateMs : 0;
+        return new LeaseKeepAliveResponse
+        {
+            Header = header,
+            Id = id,
+            Ttl = remainingMs / 1000,
+        };
     }
 
     /// <summary>Before a long list is copied: waits for its memory, and for a turn among the long reads.</summary>

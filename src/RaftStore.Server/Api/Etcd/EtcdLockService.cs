@@ -42,7 +42,7 @@ internal sealed class EtcdLockService(NodeService node, KvService store, LockSer
     {
         if (lease == 0)
         {
-            ChangeOutcome granted = await store.WriteAsync(call.Service, new GrantLeaseCommand(0, LeaseTtlMs));
+            ChangeOutcome granted = await store.WriteAsync(call.Service, new GrantLeaseCommand(Id: 0, LeaseTtlMs));
             EtcdErrors.ThrowIfAny(granted.Problem);
             lease = granted.Result.Lease!.Value.Id;
         }

@@ -90,7 +90,7 @@ internal sealed class EtcdMaintenanceService(
     /// </summary>
     public async Task<AlarmResponse> AlarmAsync(EtcdCall call, AlarmRequest request)
     {
-        bool isSet = request.Action == AlarmAction.Activate;
+        bool activates = request.Action == AlarmAction.Activate;
         if (request.Action == AlarmAction.Get)
         {
             return ToResponse(
@@ -98,19 +98,20 @@ internal sealed class EtcdMaintenanceService(
             );
         }
 
-        if (!isSet && request.Alarm == AlarmType.Corrupt && node.Status.Divergence is not null)
+        if (!activates && request.Alarm == AlarmType.Corrupt && node.Status.Divergence is not null)
         {
             throw EtcdErrors.Precondition(
                 "the alarm CORRUPT cannot be disarmed, because this member's state differs; replace it with kvctl member replace"
             );
         }
 
-        if (request.Alarm != AlarmType.Nospace || isSet == await IsReadOnlyAsync(call))
+        // Only NOSPACE can be raised or cleared, and it may already be in the requested state.
+        if (request.Alarm != AlarmType.Nospace || activates == await IsReadOnlyAsync(call))
         {
-            return ToResponse(isSet && request.Alarm == AlarmType.Nospace ? [request.Alarm] : []);
+            return ToResponse(activates && request.Alarm == AlarmType.Nospace ? [request.Alarm] : []);
         }
 
-        KvSettingChange change = new(KvSetting.Find("readOnly")!, isSet ? 1 : 0);
+        KvSettingChange change = new(KvSetting.Find("readOnly")!, activates ? 1 : 0);
         ReadOutcome outcome = await store.ChangeSettingsAsync(
             call.Service with
             {
@@ -219,6 +220,7 @@ internal sealed class EtcdMaintenanceService(
             return 0;
         }
 
-        return view.Table<AuthView>().IsEnabled ? ((view.UsedBytes >> 20) + 1) << 20 : view.UsedBytes;
+        const long MiB = 1 << 20;
+        return view.Table<AuthView>().IsEnabled ? ((view.UsedBytes / MiB) + 1) * MiB : view.UsedBytes;
     }
 }

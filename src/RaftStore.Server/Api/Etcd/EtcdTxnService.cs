@@ -175,6 +175,8 @@ internal sealed class EtcdTxnService(NodeService node, KvService store, MessageM
                             Header = header,
                         },
                     },
+                    // The result of a read reuses two fields: Deleted is the count, and Version is not 0 if there are
+                    // more items.
                     { RequestRange: not null } => new ResponseOp
                     {
                         ResponseRange = new()

@@ -54,8 +54,8 @@ internal static class EtcdTxnValidator
         List<Compare> compares = request.Compare ?? [];
         List<RequestOp> success = request.Success ?? [];
         List<RequestOp> failure = request.Failure ?? [];
-        int left = maxParts - Math.Max(compares.Count, Math.Max(success.Count, failure.Count));
-        if (left < 0)
+        int maxNestedParts = maxParts - Math.Max(compares.Count, Math.Max(success.Count, failure.Count));
+        if (maxNestedParts < 0)
         {
             throw EtcdErrors.TooManyOperations();
         }
@@ -66,7 +66,7 @@ internal static class EtcdTxnValidator
             throw EtcdErrors.EmptyKey();
         }
 
-        return compares.Count + success.Concat(failure).Sum(operation => 1 + CheckOperation(operation, left));
+        return compares.Count + success.Concat(failure).Sum(operation => 1 + CheckOperation(operation, maxNestedParts));
     }
 
     /// <returns>The number of parts that are nested in the operation.</returns>
@@ -113,11 +113,15 @@ internal static class EtcdTxnValidator
         AddPuts(
             branch.Where(operation => operation.RequestPut is not null).Select(operation => operation.RequestPut!.Key)
         );
+
+        // Each delete is checked against the puts that are known so far. In reverse order, those are the later ones.
         foreach (TxnRequest nested in branch.Select(operation => operation.RequestTxn).OfType<TxnRequest>().Reverse())
         {
             var success = CheckConflicts(nested.Success);
             var failure = CheckConflicts(nested.Failure);
             AddDeletes(success.Deletes.Concat(failure.Deletes));
+
+            // Only one of the two branches runs, so both may put the same key.
             AddPuts(success.Puts.Concat(failure.Puts.Where(key => !success.Puts.Contains(key))));
         }
 
@@ -139,14 +143,21 @@ internal static class EtcdTxnValidator
             }
         }
 
-        void AddDeletes(IEnumerable<KvRange> ranges) =>
-            deletes.AddRange(
-                ranges.Select(range =>
+        void AddDeletes(IEnumerable<KvRange> ranges)
+        {
+            foreach (KvRange range in ranges)
+            {
+                // If the range contains any put, it contains the first put at or after its start.
+                if (
                     KeyOrder.Instance.Compare(range.Start, puts.Max) <= 0
                     && range.Contains(puts.GetViewBetween(range.Start, puts.Max).Min.Span)
-                        ? throw EtcdErrors.DuplicateKey()
-                        : range
                 )
-            );
+                {
+                    throw EtcdErrors.DuplicateKey();
+                }
+
+                deletes.Add(range);
+            }
+        }
     }
 }

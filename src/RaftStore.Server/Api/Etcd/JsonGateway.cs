@@ -194,6 +194,7 @@ internal sealed class JsonGateway(
         Func<T, Task> write
     )
     {
+        // Leave out the closing brace.
         http.BodyWriter.Write(head.Span[..^1]);
         Encoding.UTF8.GetBytes($",\"{name}\":[", http.BodyWriter);
         await foreach ((int i, T element) in elements.Index())
@@ -222,14 +223,10 @@ internal sealed class JsonGateway(
         where T : new()
     {
         using BodyBuffer body = new();
-        if (
-            (
-                await bodies.ReadAsync(context, request.IsPublic ? PublicLimit : request.Policy, body)
-                ?? memory.CheckDecoding(body.Bytes.Span)
-                ?? await request.WaitToParseAsync(body.Bytes.Length)
-            ) is
-            { } refused
-        )
+        Problem? refused = await bodies.ReadAsync(context, request.IsPublic ? PublicLimit : request.Policy, body)
+            ?? memory.CheckDecoding(body.Bytes.Span)
+            ?? await request.WaitToParseAsync(body.Bytes.Length);
+        if (refused is not null)
         {
             return (null, refused);
         }

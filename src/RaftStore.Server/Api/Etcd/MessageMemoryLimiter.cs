@@ -26,6 +26,9 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
     /// </summary>
     private const int JsonFactor = 2;
 
+    /// <summary>A response is in memory as objects, as an encoded message, and in the connection's buffers.</summary>
+    private const int ResponseCopies = 3;
+
     /// <summary>
     /// The bytes allocated for one comparison or operation, from decoding to the response. On the wire, a comparison or
     /// operation can be as short as two bytes.
@@ -62,6 +65,8 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
     public static long LengthOfFirstMessage(in ReadOnlySequence<byte> buffer)
     {
         Span<byte> length = stackalloc byte[sizeof(uint)];
+
+        // The length follows the one-byte compression flag.
         buffer.Slice(1, length.Length).CopyTo(length);
         return BinaryPrimitives.ReadUInt32BigEndian(length);
     }
@@ -152,12 +157,13 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
     /// <exception cref="RpcException">The transaction does not fit into the memory budget now.</exception>
     public void HoldParts(HttpContext? context, int parts)
     {
-        if (
-            (long)parts * PartBytes is > FreeBytes and long bytes
-            && context is not null
-            && context.Features.Get<ApiRequest>() is not { Policy.IsGrpc: true }
-            && !new RequestMemory(budget.Requests, context).TryHold(bytes)
-        )
+        long bytes = (long)parts * PartBytes;
+        if (bytes <= FreeBytes || context is null || context.Features.Get<ApiRequest>() is { Policy.IsGrpc: true })
+        {
+            return;
+        }
+
+        if (!new RequestMemory(budget.Requests, context).TryHold(bytes))
         {
             throw EtcdErrors.TooManyRequests(RequestMemory.NoMemory);
         }
@@ -177,12 +183,12 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
             return false;
         }
 
-        long bytes =
-            (3 * heldBytes)
-            + deferred
-                .Select(items => Math.Min(2 * items.EncodedBytes, BytesForChunks(items.LongestBytes)))
-                .Append(0)
-                .Max();
+        // Deferred lists are sent one after the other, so only the most expensive one counts.
+        long deferredBytes = deferred
+            .Select(items => Math.Min(2 * items.EncodedBytes, BytesForChunks(items.LongestBytes)))
+            .Append(0)
+            .Max();
+        long bytes = (ResponseCopies * heldBytes) + deferredBytes;
         bytes *= isJson ? JsonFactor : 1;
         Problem? refused;
         if (!isJson && deferred.Sum(items => items.EncodedBytes) > MaxResponseBytes)
@@ -313,23 +319,23 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
                 _memory?.WaitsForClient = false;
             }
 
-            if (
-                read.Buffer.Length > FreeBytes
-                && publicDeadline is null
-                && !await (_memory ??= new(requests, context)).HoldAsync(AnnouncedBytes(read.Buffer))
-            )
+            if (read.Buffer.Length > FreeBytes && publicDeadline is null)
             {
-                throw EtcdErrors.TooManyRequests(RequestMemory.NoMemory);
+                _memory ??= new(requests, context);
+                if (!await _memory.HoldAsync(AnnouncedBytes(read.Buffer)))
+                {
+                    throw EtcdErrors.TooManyRequests(RequestMemory.NoMemory);
+                }
             }
 
-            Note(read);
+            ChargeBuffered(read);
             return read;
         }
 
         public override bool TryRead(out ReadResult result)
         {
             bool isThere = body.TryRead(out result);
-            Note(result);
+            ChargeBuffered(result);
             return isThere;
         }
 
@@ -362,9 +368,13 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
                 throw EtcdErrors.Of(TooLongForPublic);
             }
 
-            if (bytes > FreeBytes && publicDeadline is null && !(_memory ??= new(requests, context)).TryHold(bytes))
+            if (bytes > FreeBytes && publicDeadline is null)
             {
-                throw EtcdErrors.TooManyRequests(RequestMemory.NoMemory);
+                _memory ??= new(requests, context);
+                if (!_memory.TryHold(bytes))
+                {
+                    throw EtcdErrors.TooManyRequests(RequestMemory.NoMemory);
+                }
             }
         }
 
@@ -381,7 +391,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
                 : Math.Max(buffer.Length, ChunkedGrpcResponse.PrefixBytes + messageBytes);
         }
 
-        private void Note(in ReadResult read)
+        private void ChargeBuffered(in ReadResult read)
         {
             if (_memory?.AbortReason is { } reason)
             {

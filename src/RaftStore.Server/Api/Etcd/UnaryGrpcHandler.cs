@@ -98,7 +98,7 @@ internal sealed class UnaryGrpcHandler(
             && type[EtcdErrorFormat.GrpcMediaType.Length..] is [] or ['+' or ';', ..];
     }
 
-    /// <summary>Makes the call's timeout end every wait that its client's departure would end.</summary>
+    /// <summary>Starts the call's timeout, and makes it cancel <see cref="HttpContext.RequestAborted"/>.</summary>
     /// <returns>Null if the call has no timeout.</returns>
     private Deadline? StartDeadline(HttpContext context)
     {
@@ -149,7 +149,7 @@ internal sealed class UnaryGrpcHandler(
         encoded.ResetWrittenCount();
         EtcdMarshaller<T>.Write(response, encoded);
         Span<byte> frame = body.GetSpan(PrefixBytes + encoded.WrittenCount);
-        frame[0] = 0;
+        frame[0] = 0; // Not compressed.
         BinaryPrimitives.WriteInt32BigEndian(frame[1..], encoded.WrittenCount);
         encoded.WrittenSpan.CopyTo(frame[PrefixBytes..]);
         body.Advance(PrefixBytes + encoded.WrittenCount);

@@ -56,6 +56,8 @@ internal sealed class ClusterEndpoints(
         string? leader = view
             .Members.FirstOrDefault(member => !view.Leader.IsNone && member.Member.Id == view.Leader)
             ?.Member.Name;
+
+        // The new and the old voters differ only during a membership change.
         ZoneFailureTolerance zones = new(Voters(member => !member.IsOutgoing), Voters(member => !member.IsIncoming));
         HashSet<NodeId> healthy =
         [
@@ -144,6 +146,7 @@ internal sealed class ClusterEndpoints(
         return new DataKeyStatus(finder.Current.ToString(), old?.Select(key => key.ToString()).ToArray());
     }
 
+    /// <summary>The state hash at an applied index, or the newest recorded one if the index is -1.</summary>
     private static StateHash? FindHash(KvView view, long at)
     {
         IReadOnlyList<StateHash> recorded = view.RecordedHashes;

@@ -18,7 +18,7 @@ internal sealed class HealthEndpoints(
     ServerSettings settings
 )
 {
-    /// <summary>Anybody may probe, so a cluster with users keeps its paths and addresses to itself.</summary>
+    /// <summary>Probes need no login, so they hide paths and addresses once authentication is enabled.</summary>
     private bool ShowsDetails => permissions.Rules is { IsEnabled: false };
 
     /// <summary>Maps each probe, and a subpath for each of its checks.</summary>
@@ -56,7 +56,7 @@ internal sealed class HealthEndpoints(
         routes.MapGetAndHead($"/{name}", (context, _) => ProbeAsync(context, byDefault)).WithMetricName(name);
         foreach (HealthCheck check in all)
         {
-            // Whoever asks for one check wants the status code to tell its result.
+            // A probe of a single check fails whenever that check does, whatever the check's usual impact.
             HealthCheck[] alone = [check with { Impact = HealthImpacts.OutOfService }];
             routes
                 .MapGetAndHead($"/{name}/{check.Name}", (context, _) => ProbeAsync(context, alone))

@@ -52,6 +52,7 @@ internal sealed class IncrementEndpoint(KvService store, BodyReader bodies, Comm
             return outcome.Problem;
         }
 
+        // For an increment, Previous holds the item with its new value.
         long value = long.Parse(outcome.Result.Previous!.Value.Value.Span, CultureInfo.InvariantCulture);
         return common.WriteJson(
             context.Response,

@@ -34,6 +34,8 @@ internal delegate ValueTask<Problem?> JsonHandler<in T>(HttpContext context, Api
 /// <summary>Reads and writes the records of <see cref="ApiJson"/> as request and response bodies.</summary>
 internal static class JsonBody
 {
+    private const int MaxQuotedLength = 64;
+
     private static readonly JsonSerializerOptions Options = CreateOptions();
 
     /// <summary>Maps POST with a JSON body. The handler runs only if the body can be parsed.</summary>
@@ -120,7 +122,8 @@ internal static class JsonBody
     public static Problem Invalid(string detail) => new(ProblemType.InvalidRequest, detail);
 
     /// <summary>Truncates text from a client so that it fits into an error message.</summary>
-    public static string Truncate(string text) => text.Length <= 64 ? text : string.Concat(text.AsSpan(0, 64), "…");
+    public static string Truncate(string text) =>
+        text.Length <= MaxQuotedLength ? text : string.Concat(text.AsSpan(0, MaxQuotedLength), "…");
 
     /// <summary>Decodes a key or value of a parsed body from base64, in place.</summary>
     /// <returns>False if the bytes are not valid base64.</returns>
@@ -205,7 +208,11 @@ internal static class JsonBody
                 case JsonTypeInfoKind.None when type == typeof(JsonElement):
                     // A JsonElement field accepts any JSON value, and the handler checks the value's type. Decode
                     // strings now, so that invalid text throws here and not in the handler.
-                    _ = token == JsonTokenType.String ? _reader.GetString() : null;
+                    if (token == JsonTokenType.String)
+                    {
+                        _ = _reader.GetString();
+                    }
+
                     _reader.Skip();
                     return null;
                 case JsonTypeInfoKind.None:
@@ -236,10 +243,11 @@ internal static class JsonBody
             while (_reader.Read() && _reader.TokenType == JsonTokenType.PropertyName)
             {
                 string name = _reader.GetString()!;
-                if (
-                    (info.ElementType ?? info.Properties.FirstOrDefault(known => known.Name == name)?.PropertyType)
-                    is not { } type
-                )
+
+                // A dictionary has an element type and accepts any name. A record accepts only its properties.
+                Type? type = info.ElementType
+                    ?? info.Properties.FirstOrDefault(known => known.Name == name)?.PropertyType;
+                if (type is null)
                 {
                     return Invalid(
                         $"{Subject(field, isItem)} cannot have '{Truncate(name)}'. Use {Names(info.Properties)}."
@@ -273,8 +281,9 @@ internal static class JsonBody
             Problem? problem = null;
             while (problem is null && _reader.Read() && _reader.TokenType != JsonTokenType.EndArray)
             {
+                _items++;
                 problem =
-                    ++_items > limits.MaxItems
+                    _items > limits.MaxItems
                         ? Invalid($"The body may have {limits.MaxItems} {limits.Items} in all.")
                         : Check(type, field, isItem: true);
             }

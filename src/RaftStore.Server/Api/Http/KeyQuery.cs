@@ -9,6 +9,7 @@ namespace RaftStore.Server.Api.Http;
 /// an error can say what is misplaced or contradictory.
 /// </summary>
 /// <param name="Purpose">The kind of request, for errors.</param>
+/// <param name="Rows">The parameters that this kind of request accepts.</param>
 internal sealed record KeyQuery(string Purpose, Parameter[] Rows)
 {
     private static readonly Parameter[] Freshness = [Consistency, MinRevision, MaxStaleness];

@@ -77,9 +77,11 @@ internal sealed class KvReadHandler(KvService store, CommonHeaders common)
                 return overloaded;
             }
 
+            // Find left the long value out. Copy it now that its memory is reserved.
             read.Reader!.TryGet(request.Key.Span, revision, out item);
         }
 
+        // The item is a copy, so release the store's reader before waiting for the client.
         read.Dispose();
         HttpResponse response = context.Response;
         common.Apply(response, view.Revision);

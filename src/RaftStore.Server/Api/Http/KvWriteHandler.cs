@@ -127,6 +127,7 @@ internal sealed class KvWriteHandler(KvService store, BodyReader bodies, CommonH
         );
         if (!WantsPrevious(request))
         {
+            // Only the closing brace follows.
             response.ContentLength = length + 1;
         }
 

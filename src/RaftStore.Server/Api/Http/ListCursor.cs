@@ -26,10 +26,15 @@ namespace RaftStore.Server.Api.Http;
 internal readonly record struct ListCursor(long Revision, ulong QueryDigest, ReadOnlyMemory<byte> LastKey)
 {
     private const byte Version = 1;
+    private const int RevisionOffset = 1;
+    private const int DigestOffset = 9;
     private const int HeadBytes = 17;
     private const int ChecksumBytes = 4;
     private const int WholeKeyBytes = 4096;
-    private const int MaxKeyBytes = WholeKeyBytes + 16;
+    private const int KeyHashBytes = 16;
+    private const int MaxKeyBytes = WholeKeyBytes + KeyHashBytes;
+
+    /// <summary>Base64 takes four characters for every three bytes, rounded up.</summary>
     private const int MaxTextLength = (HeadBytes + MaxKeyBytes + ChecksumBytes + 2) / 3 * 4;
 
     /// <summary>
@@ -38,6 +43,8 @@ internal readonly record struct ListCursor(long Revision, ulong QueryDigest, Rea
     public static ulong Digest(KvRange range, bool reverse, bool keysOnly)
     {
         using IncrementalHash hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+
+        // A byte of flags, the version, and the start key's length, which separates the start from the end.
         Span<byte> head = stackalloc byte[6];
         head[0] = reverse ? (byte)1 : (byte)0;
         head[0] |= keysOnly ? (byte)2 : (byte)0;
@@ -58,8 +65,8 @@ internal readonly record struct ListCursor(long Revision, ulong QueryDigest, Rea
         ReadOnlySpan<byte> key = Shorten(LastKey.Span);
         byte[] bytes = new byte[HeadBytes + key.Length + ChecksumBytes];
         bytes[0] = Version;
-        BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(1), Revision);
-        BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(9), QueryDigest);
+        BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(RevisionOffset), Revision);
+        BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(DigestOffset), QueryDigest);
         key.CopyTo(bytes.AsSpan(HeadBytes));
         BinaryPrimitives.WriteUInt32LittleEndian(
             bytes.AsSpan(bytes.Length - ChecksumBytes),
@@ -90,8 +97,8 @@ internal readonly record struct ListCursor(long Revision, ulong QueryDigest, Rea
         }
 
         cursor = new ListCursor(
-            BinaryPrimitives.ReadInt64LittleEndian(bytes.AsSpan(1)),
-            BinaryPrimitives.ReadUInt64LittleEndian(bytes.AsSpan(9)),
+            BinaryPrimitives.ReadInt64LittleEndian(bytes.AsSpan(RevisionOffset)),
+            BinaryPrimitives.ReadUInt64LittleEndian(bytes.AsSpan(DigestOffset)),
             bytes.AsMemory(HeadBytes, length - HeadBytes - ChecksumBytes)
         );
         return cursor.QueryDigest == queryDigest && cursor.Revision >= 0

@@ -70,6 +70,8 @@ internal sealed class OpenApiEndpoint(IServiceProvider services, CommonHeaders c
             .GetRequiredKeyedService<IOpenApiDocumentProvider>(DocumentName)
             .GetOpenApiDocumentAsync();
         document.Info = new OpenApiInfo { Title = "RaftStore", Version = ServerVersion.Text };
+
+        // The empty requirement means that a request may also come without credentials.
         document.Security =
         [
             [],

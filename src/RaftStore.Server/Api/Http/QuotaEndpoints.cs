@@ -70,12 +70,21 @@ internal sealed class QuotaEndpoints(KvService store, Authorizer authorizer, Bod
         }
 
         (SetQuotaRequest body, Problem? invalid) = await bodies.ReadJsonAsync<SetQuotaRequest>(context, request);
-        if (invalid is not null || body is (null, null) or (< 0 or > MaxLimit, _) or (_, < 0 or > MaxLimit))
+        if (invalid is not null)
         {
-            return invalid
-                ?? JsonBody.Invalid(
-                    $"Give 'maxBytes', 'maxKeys' or both, from 0 to {MaxLimit}. To remove a quota, use DELETE."
-                );
+            return invalid;
+        }
+
+        if (
+            body
+            is { MaxBytes: null, MaxKeys: null }
+                or { MaxBytes: < 0 or > MaxLimit }
+                or { MaxKeys: < 0 or > MaxLimit }
+        )
+        {
+            return JsonBody.Invalid(
+                $"Give 'maxBytes', 'maxKeys' or both, from 0 to {MaxLimit}. To remove a quota, use DELETE."
+            );
         }
 
         request.Audit?.NoteAbout(JsonSerializer.Serialize(body, ApiJson.Default.SetQuotaRequest));

@@ -127,6 +127,7 @@ internal static class RawJsonWriter
             return length;
         }
 
+        // Step back over continuation bytes, which have the form 10xxxxxx.
         while ((utf8[length] & 0xC0) == 0x80)
         {
             length--;
@@ -139,6 +140,7 @@ internal static class RawJsonWriter
     {
         while (!bytes.IsEmpty)
         {
+            // Three bytes become four characters, so a piece of this size fills one block.
             const int PieceBytes = BlockBytes / 4 * 3;
             int length = Math.Min(bytes.Length, PieceBytes);
             Span<byte> target = writer.GetSpan(Base64.GetMaxEncodedToUtf8Length(length));

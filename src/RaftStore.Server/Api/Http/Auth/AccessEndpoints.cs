@@ -6,7 +6,8 @@ using RaftStore.Services.Accounts;
 namespace RaftStore.Server.Api.Http.Auth;
 
 /// <summary>
-/// The parts of <c>/v1/auth</c> that concern issuers: their list, the access file, and single sign-on.
+/// The parts of <c>/v1/auth</c> that concern issuers, which are external identity providers: their list, single
+/// sign-on, and the access file. The access file holds all roles, users and issuers in one document.
 /// </summary>
 internal sealed class AccessEndpoints(
     AuthService auth,

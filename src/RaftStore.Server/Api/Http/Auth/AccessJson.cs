@@ -4,11 +4,15 @@ using RaftStore.Services.Issuers;
 
 namespace RaftStore.Server.Api.Http.Auth;
 
-/// <summary>Converts between the access file and the store's records.</summary>
+/// <summary>
+/// Converts between the access file and the store's records. The file lists roles, users and issuers (external identity
+/// providers). A "person" is an account that is created by single sign-on at an issuer.
+/// </summary>
 internal static class AccessJson
 {
     /// <summary>
-    /// The settings and rules leave room for whatever is fetched later, so that a new key always fits.
+    /// The maximum size of an issuer's settings and rules. The rest of its record is kept free for what is fetched from
+    /// the issuer later, so that a new key always fits.
     /// </summary>
     private const int MaxSettingsBytes = AuthRecord.MaxBytes - Discovery.MaxFetchedBytes;
 

@@ -19,6 +19,7 @@ internal static class AuthJson
     /// <summary>The names of the access levels, indexed by <see cref="KeyAccess"/>.</summary>
     private static readonly string[] AccessNames = ["", "read", "write", "readwrite"];
 
+    /// <summary>The single admin permissions by name, without their combinations.</summary>
     private static readonly Dictionary<string, AdminPermissions> AdminByName = Enum.GetValues<AdminPermissions>()
         .Where(one => int.IsPow2((int)one))
         .ToDictionary(one => one.ToString().ToLowerInvariant());
@@ -158,6 +159,8 @@ internal static class AuthJson
             ? new KeyPermission(range, (KeyAccess)access)
             : null;
 
+        // Returns null if neither form is given. Clears isValid if both are given, or if the key is malformed or too
+        // long.
         byte[]? Decode(string? text, string? base64)
         {
             isValid &= base64 is null || (text is null && Base64Url.IsValid(base64));

@@ -94,7 +94,7 @@ internal sealed class DashboardFiles(CommonHeaders common)
     private static string TagOf(string name)
     {
         using Stream file = Open(name);
-        return $"\"{Convert.ToHexStringLower(SHA256.HashData(file), 0, 8)}\"";
+        return $"\"{Convert.ToHexStringLower(SHA256.HashData(file), offset: 0, length: 8)}\"";
     }
 
     private static string MediaTypeOf(string name) =>

@@ -64,7 +64,7 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, Commo
     {
         ChangeOutcome outcome = await store.WriteAsync(
             request.Call,
-            new GrantLeaseCommand(0, Idempotency.RememberedMs, IsSession: true)
+            new GrantLeaseCommand(Id: 0, Idempotency.RememberedMs, IsSession: true)
         );
         return outcome.Problem ?? WriteGrant(context, outcome.Result);
     }
@@ -254,14 +254,21 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, Commo
     /// ended.
     /// </summary>
     /// <param name="itemBytes">The size of each item of the response.</param>
+    /// <param name="keptBytes">The memory to charge if the response is long.</param>
     /// <returns>Null, or the error to respond with.</returns>
     private Problem? Hold(HttpContext context, IEnumerable<int> itemBytes, long keptBytes)
     {
         long responseBytes = 0;
-        bool isLong = itemBytes.Any(bytes => (responseBytes += bytes) > ResponseMemoryLimiter.ChunkBytes);
-        return isLong
-            ? store.Responses.HoldOrRefuse(context, Math.Min(keptBytes, store.Responses.MaxPermitBytes))
-            : null;
+        foreach (int bytes in itemBytes)
+        {
+            responseBytes += bytes;
+            if (responseBytes > ResponseMemoryLimiter.ChunkBytes)
+            {
+                return store.Responses.HoldOrRefuse(context, Math.Min(keptBytes, store.Responses.MaxPermitBytes));
+            }
+        }
+
+        return null;
     }
 
     private PipeWriter Begin(HttpResponse response, KvView view)

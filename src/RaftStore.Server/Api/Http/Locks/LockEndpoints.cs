@@ -22,6 +22,8 @@ internal sealed class LockEndpoints(LockService locks, KvService store, BodyRead
                 "Show who holds a lock, or wait until a detached claim holds it",
                 [Parameters.Consistency, Parameters.ClaimLease, Parameters.Wait]
             );
+
+        // In base64, a body is a third longer than its content.
         routes
             .MapPost("/v1/locks/{**name}", AcquireAsync)
             .AsLongRunning()

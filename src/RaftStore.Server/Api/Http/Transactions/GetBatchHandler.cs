@@ -8,7 +8,7 @@ namespace RaftStore.Server.Api.Http.Transactions;
 
 /// <summary>
 /// A fast path for a transaction that only gets single keys with short values. The .NET client sends its concurrent
-/// gets like that, and gets twice as many with this path. The response is the same as the
+/// gets like that, and this path doubles their throughput. The response is the same as the
 /// <see cref="TransactionWriter"/>'s. Every other transaction, and every invalid one, is left to the general path.
 /// </summary>
 internal sealed class GetBatchHandler(KvService store, CommonHeaders common)
@@ -67,7 +67,7 @@ internal sealed class GetBatchHandler(KvService store, CommonHeaders common)
     {
         if (request.Guard?.Lock is not null)
         {
-            return default;
+            return (IsFinished: false, Problem: null);
         }
 
         StoredItem[] items = new StoredItem[keys.Count];
@@ -82,7 +82,7 @@ internal sealed class GetBatchHandler(KvService store, CommonHeaders common)
             revision = read.View!.Revision;
             if (!TryRead(read.Reader!, keys, items, out long heldBytes))
             {
-                return default;
+                return (IsFinished: false, Problem: null);
             }
 
             if (
@@ -144,7 +144,8 @@ internal sealed class GetBatchHandler(KvService store, CommonHeaders common)
         for (int i = 0; i < items.Length; i++)
         {
             json.Write("{\"get\":{\"items\":["u8);
-            if (items[i].Version > 0)
+            bool exists = items[i].Version > 0;
+            if (exists)
             {
                 json.WriteShortItem(items[i]);
             }

@@ -111,6 +111,6 @@ internal sealed class TransactionEndpoint(KvService store, BodyReader bodies, Co
 
         // An ordinary error would tell the client that nothing was written. If the transaction contains writes, report
         // instead that it ran but that its result is unavailable.
-        return problem is null || onlyReads ? problem : OutcomeMapper.OfResult(outcome.Result.LimitTo(0));
+        return problem is null || onlyReads ? problem : OutcomeMapper.OfResult(outcome.Result.LimitTo(maxBytes: 0));
     }
 }

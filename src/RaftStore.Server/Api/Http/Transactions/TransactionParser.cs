@@ -15,6 +15,7 @@ internal sealed class TransactionParser(bool isUtf8)
         "comparisons and operations"
     );
 
+    // The names are in the order of the values of KvCompareTarget and KvCompareOperator.
     private static readonly string[] Targets = ["version", "createRevision", "modRevision", "value", "lease", "exists"];
     private static readonly string[] Operators = ["=", "!=", "<", ">"];
 
@@ -58,28 +59,57 @@ internal sealed class TransactionParser(bool isUtf8)
 
     private static InvalidTransactionException Invalid(string detail) => new(JsonBody.Invalid(detail));
 
-    private static int IndexOf(string[] names, string name, string field) =>
-        Array.IndexOf(names, name) is >= 0 and var index
-            ? index
-            : throw Invalid($"'{field}' must be one of {string.Join(' ', names)}.");
-
-    private static long ParseLease(string? text) =>
-        long.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out long id)
-            ? id
-            : throw Invalid("A lease is given by its id, a whole number in a string.");
-
-    private static LeaseBinding LeaseOf(PutOperation put) =>
-        put switch
+    private static int IndexOf(string[] names, string name, string field)
+    {
+        int index = Array.IndexOf(names, name);
+        if (index < 0)
         {
-            { Ttl: not null, Lease: not null } => throw Invalid("A put has either 'ttl' or 'lease', not both."),
-            { Ttl: { } ttl } => TimeToLive.Parse(ttl, out long ttlMs) is { } problem
-                ? throw new InvalidTransactionException(problem)
-                : LeaseBinding.WithTtl(ttlMs),
-            { Lease: { } lease } => ParseLease(lease) is not 0 and var id
-                ? LeaseBinding.Of(id)
-                : throw Invalid("A lease has an id other than 0. Leave out 'lease' for none."),
-            _ => LeaseBinding.None,
-        };
+            throw Invalid($"'{field}' must be one of {string.Join(' ', names)}.");
+        }
+
+        return index;
+    }
+
+    private static long ParseLease(string? text)
+    {
+        if (!long.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out long id))
+        {
+            throw Invalid("A lease is given by its id, a whole number in a string.");
+        }
+
+        return id;
+    }
+
+    private static LeaseBinding LeaseOf(PutOperation put)
+    {
+        if (put is { Ttl: not null, Lease: not null })
+        {
+            throw Invalid("A put has either 'ttl' or 'lease', not both.");
+        }
+
+        if (put.Ttl is { } ttl)
+        {
+            if (TimeToLive.Parse(ttl, out long ttlMs) is { } problem)
+            {
+                throw new InvalidTransactionException(problem);
+            }
+
+            return LeaseBinding.WithTtl(ttlMs);
+        }
+
+        if (put.Lease is null)
+        {
+            return LeaseBinding.None;
+        }
+
+        long id = ParseLease(put.Lease);
+        if (id == 0)
+        {
+            throw Invalid("A lease has an id other than 0. Leave out 'lease' for none.");
+        }
+
+        return LeaseBinding.Of(id);
+    }
 
     private KvTransaction ToTransaction(TransactionRequest request) =>
         new(
@@ -126,6 +156,7 @@ internal sealed class TransactionParser(bool isUtf8)
         KvOperations operations = new();
         foreach (TransactionOperation operation in branch ?? [])
         {
+            // The positions are put, delete, get and txn.
             switch (operation)
             {
                 case ({ } put, null, null, null):
@@ -145,21 +176,23 @@ internal sealed class TransactionParser(bool isUtf8)
                     break;
                 case (null, { } delete, null, null):
                     KvRange keys = ToRange(delete, "A delete");
-                    operations.Delete(
-                        keys is { Start.IsEmpty: true, End: null or { IsEmpty: true } }
-                            ? throw Invalid("To delete a range, at least one bound must not be empty.")
-                            : new DeleteRangeCommand(keys, delete.Prev)
-                    );
+                    if (keys is { Start.IsEmpty: true, End: null or { IsEmpty: true } })
+                    {
+                        throw Invalid("To delete a range, at least one bound must not be empty.");
+                    }
+
+                    operations.Delete(new DeleteRangeCommand(keys, delete.Prev));
                     break;
                 case (null, null, { } get, null):
                     operations.Read(ToQuery(get));
                     break;
                 case (null, null, null, { } nested):
-                    operations.Transact(
-                        nested.Encoding is null
-                            ? ToTransaction(nested)
-                            : throw Invalid("A nested transaction cannot have 'encoding'.")
-                    );
+                    if (nested.Encoding is not null)
+                    {
+                        throw Invalid("A nested transaction cannot have 'encoding'.");
+                    }
+
+                    operations.Transact(ToTransaction(nested));
                     break;
                 default:
                     throw Invalid("An operation must have exactly one of put, delete, get, txn.");
@@ -196,10 +229,15 @@ internal sealed class TransactionParser(bool isUtf8)
             _ => throw Invalid($"{subject} needs exactly one of 'key', 'prefix', or 'start' with 'end'."),
         };
 
-    private ReadOnlyMemory<byte> Decode(ReadOnlyMemory<byte> bytes, string field) =>
-        isUtf8 || JsonBody.TryDecodeBase64(ref bytes)
-            ? bytes
-            : throw Invalid($"'{field}' is not base64. For plain text, add \"encoding\":\"utf8\" to the transaction.");
+    private ReadOnlyMemory<byte> Decode(ReadOnlyMemory<byte> bytes, string field)
+    {
+        if (!isUtf8 && !JsonBody.TryDecodeBase64(ref bytes))
+        {
+            throw Invalid($"'{field}' is not base64. For plain text, add \"encoding\":\"utf8\" to the transaction.");
+        }
+
+        return bytes;
+    }
 
     private sealed class InvalidTransactionException(Problem problem) : Exception(problem.Detail)
     {

@@ -24,6 +24,7 @@ internal sealed class TransactionWriter(HttpResponse response, bool isUtf8, KvRe
         _writer.WriteNumber(result.Revision);
         if (explains && !succeeded)
         {
+            // Here, Deleted is the index of the failed comparison, and Previous is the item that failed it.
             _writer.Write(",\"explain\":{\"compare\":"u8);
             _writer.WriteNumber(result.Deleted);
             _writer.Write(",\"saw\":"u8);
@@ -90,7 +91,9 @@ internal sealed class TransactionWriter(HttpResponse response, bool isUtf8, KvRe
                     return false;
                 }
 
-                _writer.Write(cursor?.More ?? result.Parts.Count < result.Deleted ? ",\"more\":true}"u8 : "}"u8);
+                // For a get, Deleted is the number of keys in the range.
+                bool hasMore = cursor?.More ?? (result.Parts.Count < result.Deleted);
+                _writer.Write(hasMore ? ",\"more\":true}"u8 : "}"u8);
                 return true;
             default:
                 _writer.Write("\"txn\":"u8);

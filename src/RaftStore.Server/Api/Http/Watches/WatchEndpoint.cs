@@ -60,6 +60,8 @@ internal sealed class WatchEndpoint(NodeService host, WatchService watches, Comm
     )
     {
         (WatchStream? stream, Problem? refused) = await opening;
+
+        // Clear the parameter, so that an idle watch does not keep the finished task alive.
         opening = default;
         if (stream is null)
         {
@@ -82,6 +84,8 @@ internal sealed class WatchEndpoint(NodeService host, WatchService watches, Comm
             while (await writer.SendAsync(messages, host.Stopping) && !context.RequestAborted.IsCancellationRequested)
             {
                 await reader.ReadAsync(messages, progress, end.Token);
+
+                // If ResumeAt is set, the watch has ended, and the next SendAsync reports that.
                 if (messages.Count == 0 && stream.ResumeAt == 0 && stream.IsStalled)
                 {
                     // End the stream, because this node has stopped receiving changes. If a stalled node kept sending

@@ -131,6 +131,8 @@ internal sealed class WatchWriter(PipeWriter writer, WatchStream stream)
         for (int i = 0; i < message.Changes.Count; i++)
         {
             (StoredItem item, StoredItem? previous) = message.Changes[i];
+
+            // A deleted key has version 0. It also has a lease if it was deleted because that lease ended.
             bool isDelete = item.Version == 0;
             target.Write(i == 0 ? "{\"type\":"u8 : ",{\"type\":"u8);
             ReadOnlySpan<byte> deletion = item.Lease == 0 ? "\"delete\",\"item\":"u8 : "\"expire\",\"item\":"u8;
