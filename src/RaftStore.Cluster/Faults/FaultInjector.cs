@@ -54,7 +54,7 @@ internal sealed class FaultInjector(NodeClock clock, PeerCounterCollector meter,
     public void Reset(IReadOnlyCollection<string> peers) => Volatile.Read(ref _transport)?.Reset(peers);
 
     /// <summary>Wraps the node's transport to inject faults into outgoing frames.</summary>
-    public IPeerTransport Over(PeerTransport transport)
+    public IPeerTransport WrapTransport(PeerTransport transport)
     {
         Volatile.Write(ref _transport, transport);
         return new FaultyTransport(this, transport);
@@ -64,7 +64,7 @@ internal sealed class FaultInjector(NodeClock clock, PeerCounterCollector meter,
     /// Wraps the function that receives frames from the transport, to inject faults into incoming frames. Both
     /// functions return an error message for an invalid frame, and otherwise null.
     /// </summary>
-    public Func<NodeId, PeerChannel, ReadOnlyMemory<byte>, string?> Before(
+    public Func<NodeId, PeerChannel, ReadOnlyMemory<byte>, string?> WrapReceiver(
         Func<NodeId, PeerChannel, ReadOnlyMemory<byte>, string?> receive
     ) =>
         (from, channel, frame) =>
@@ -85,7 +85,7 @@ internal sealed class FaultInjector(NodeClock clock, PeerCounterCollector meter,
         };
 
     /// <summary>Lets the fault plan slow down the log writes of the given runtime.</summary>
-    public void Drive(NodeRuntime runtime)
+    public void Attach(NodeRuntime runtime)
     {
         lock (_gate)
         {

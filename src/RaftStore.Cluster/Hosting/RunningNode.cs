@@ -143,7 +143,7 @@ internal sealed class RunningNode : IDisposable
                 clock,
                 dependencies.Observer
             );
-            Replica replica = new(options, recovered.Start, faults?.Over(transport) ?? transport);
+            Replica replica = new(options, recovered.Start, faults?.WrapTransport(transport) ?? transport);
             Volatile.Write(ref started, replica);
             NodeRuntime runtime = new(
                 replica,
@@ -153,7 +153,7 @@ internal sealed class RunningNode : IDisposable
                 dependencies.Clients,
                 dependencies.Tuning
             );
-            faults?.Drive(runtime);
+            faults?.Attach(runtime);
             RunningNode running = new(
                 identity,
                 replica,
@@ -166,7 +166,7 @@ internal sealed class RunningNode : IDisposable
             );
             runtime.Start();
             PeerCallbacks callbacks = new(
-                faults?.Before(replica.Receive) ?? replica.Receive,
+                faults?.WrapReceiver(replica.Receive) ?? replica.Receive,
                 replica.PeerConnected,
                 replica.PeerLost,
                 onRemoved

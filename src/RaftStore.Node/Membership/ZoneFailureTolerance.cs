@@ -90,7 +90,7 @@ public sealed class ZoneFailureTolerance(IReadOnlyCollection<Member> voters, IRe
         string[] fatal = [.. after.Zones.Where(zone => before.Survives(zone) && !after.Survives(zone))];
         return fatal.Length == 0
             ? null
-            : $"{when}, the cluster no longer survives the loss of zone {after.WithVoters(fatal)}.{after.DescribeVotersWithoutZone()} {Advice}";
+            : $"{when}, the cluster no longer survives the loss of zone {after.DescribeZones(fatal)}.{after.DescribeVotersWithoutZone()} {Advice}";
     }
 
     private static string JoinWithOr(string[] items) =>

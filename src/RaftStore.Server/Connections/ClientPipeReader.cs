@@ -19,7 +19,7 @@ internal sealed class ClientPipeReader(PipeReader input, ClientByteCounter? mete
     /// </summary>
     public const int ReadsAtOnce = 64;
 
-    private int _reads;
+    private long _reads;
 
     /// <summary>The period in which <see cref="ActiveClientCounter"/> last counted this connection.</summary>
     private int _noted;

@@ -200,7 +200,7 @@ internal sealed class FaultDriver(
     }
 
     /// <summary>
-    /// Picks a random minority of the nodes. For a failover fault, the leader is always among the picked nodes. A
+    /// Picks a random minority of the nodes. For a failover fault, the last known leader is among them. A
     /// <see cref="FaultKind.Grey"/> fault delays only the leader's messages. A connection reset affects the leader and
     /// one other node.
     /// </summary>

@@ -1,6 +1,5 @@
 using RaftStore.Backup.EtcdFiles;
 using RaftStore.Etcd;
-using RaftStore.Kv;
 using RaftStore.Services.Accounts;
 
 namespace RaftStore.Server.Api.Etcd;
