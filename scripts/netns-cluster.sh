@@ -165,7 +165,7 @@ kvctl_there() { ip netns exec "$hub" env KVCTL_ENDPOINTS="$(endpoints)" "$REPO/s
 
 wait_until_healthy() {
   local deadline=$((SECONDS + 90)) i
-  until kvctl_there --timeout 2s status -o json 2>/dev/null | tr '{' '\n' | grep -c '"health":"healthy"' | grep -qx "$size"; do
+  until kvctl_there --timeout 20s status -o json 2>/dev/null | tr '{' '\n' | grep -c '"health":"healthy"' | grep -qx "$size"; do
     for i in $(all_nodes); do
       inspect "$i"
       if [[ $state == stopped ]]; then

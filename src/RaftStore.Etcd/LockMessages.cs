@@ -2,7 +2,7 @@ using ProtoBuf;
 
 namespace RaftStore.Etcd;
 
-// From etcd's rpc.proto. etcd's clients depend on every field number and every name.
+// From etcd's v3lock.proto and v3election.proto. etcd's clients depend on every field number and every name.
 
 [ProtoContract]
 public sealed record LockRequest

@@ -44,10 +44,9 @@ internal static class SnapshotDownload
             catch (IOException e)
             {
                 runner.ThrowIfInterrupted(caller);
-                RaftStoreErrorCode code = content.IsCancelled
-                    ? RaftStoreErrorCode.Timeout
-                    : RaftStoreErrorCode.Unreachable;
-                string what = content.IsCancelled
+                bool hasTimedOut = content.IsCancelled;
+                RaftStoreErrorCode code = hasTimedOut ? RaftStoreErrorCode.Timeout : RaftStoreErrorCode.Unreachable;
+                string what = hasTimedOut
                     ? $"sent nothing for {content.IdleTimeout.TotalSeconds:0.#} s"
                     : "closed the connection";
                 string message = $"{head.Endpoint.Authority} {what} after {lengthBytes} bytes of the snapshot";

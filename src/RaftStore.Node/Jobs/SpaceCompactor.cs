@@ -58,8 +58,9 @@ internal sealed class SpaceCompactor(LoopContext context, MemberPoller poller, J
     }
 
     /// <summary>
-    /// The largest state that fits on a voter's disk. A silent voter may well have space, and compacted history never
-    /// comes back. So a silent voter counts as unlimited, unless it is down and puts are refused without it.
+    /// The largest state that fits on a voter's disk. Its last report applies. A voter without one may well have space,
+    /// and compacted history never comes back. So it counts as unlimited, unless it is down and puts are refused
+    /// without it.
     /// </summary>
     private long DiskQuotaOf(NodeId voter)
     {

@@ -174,8 +174,8 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
             )
         )
         {
-            // Only a spare may reuse a name or an address, and only a dead voter's. A new machine often gets the name
-            // or the address of the one that it replaces.
+            // Unless it names the member in Replaces, only a spare may reuse a name or an address, and only a dead
+            // voter's. A new machine often gets the name or the address of the one that it replaces.
             if (!isSpare || !Current.IsVoter(member.Id) || !_spares.IsDead(member.Id))
             {
                 return (MembershipStatus.NameOrAddressTaken, null, member.Id);

@@ -35,7 +35,7 @@ internal sealed class CheckCharts
         long second = CheckRun.UnitsPerSecond;
         long length = Math.Max(second, summary.DurationUs);
 
-        // A bucket lasts half a second, or whole seconds if the run is longer than MaxBuckets seconds.
+        // A bucket lasts half a second, or whole seconds if the run lasts MaxBuckets seconds or more.
         long bucketSeconds = (length / MaxBuckets / second) + (length > MaxBuckets * second ? 1 : 0);
         _bucketUs = Math.Max(second / 2, bucketSeconds * second);
         _buckets = new TimeBucket[(int)((length + _bucketUs - 1) / _bucketUs)];

@@ -114,7 +114,8 @@ internal static class EtcdTxnValidator
             branch.Where(operation => operation.RequestPut is not null).Select(operation => operation.RequestPut!.Key)
         );
 
-        // Each delete is checked against the puts that are known so far. In reverse order, those are the later ones.
+        // Each nested delete is checked against the branch's own puts and, because of the reverse order, those of later
+        // nested transactions.
         foreach (TxnRequest nested in branch.Select(operation => operation.RequestTxn).OfType<TxnRequest>().Reverse())
         {
             var success = CheckConflicts(nested.Success);

@@ -132,7 +132,7 @@ internal sealed class WatchWriter(PipeWriter writer, WatchStream stream)
         {
             (StoredItem item, StoredItem? previous) = message.Changes[i];
 
-            // A deleted key has version 0. It also has a lease if it was deleted because that lease ended.
+            // A deleted key has version 0. It also has a lease if it was deleted because that lease expired.
             bool isDelete = item.Version == 0;
             target.Write(i == 0 ? "{\"type\":"u8 : ",{\"type\":"u8);
             ReadOnlySpan<byte> deletion = item.Lease == 0 ? "\"delete\",\"item\":"u8 : "\"expire\",\"item\":"u8;
