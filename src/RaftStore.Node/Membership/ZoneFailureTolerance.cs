@@ -66,7 +66,8 @@ public sealed class ZoneFailureTolerance(IReadOnlyCollection<Member> voters, IRe
         string now =
             fatalNow.Length == 0
                 ? ""
-                : $" Right now it does not survive the loss of zone {JoinWithOr(fatalNow)}, because the leader cannot reach {Names(member => !isUp!(member.Id))}.";
+                : $" Right now it does not survive the loss of zone {JoinWithOr(fatalNow)}, "
+                    + $"because the leader cannot reach {Names(member => !isUp!(member.Id))}.";
         return verdict is null ? null : verdict + DescribeVotersWithoutZone() + now;
     }
 
