@@ -237,8 +237,9 @@ internal sealed class BackupCommand
             // lost.
             if (intact.Manifest is { } manifest)
             {
-                IEnumerable<ArchiveFile> givenUp = manifest.Lost.Union(manifest.Repaired);
-                ArchiveFile[] foundIntact = [.. givenUp.Intersect(files).Except(bad)];
+                // Take the files from the listing, because the manifest's entries do not say which are verified.
+                HashSet<ArchiveFile> givenUp = [.. manifest.Lost, .. manifest.Repaired];
+                ArchiveFile[] foundIntact = [.. files.Except(bad).Where(givenUp.Contains)];
                 intact = intact with { Manifest = manifest.WithFound(foundIntact) };
             }
 
