@@ -7,9 +7,11 @@ namespace RaftStore.Client.Tests;
 /// One server with TLS and authentication, which the tests of a class share. The role <c>app</c> may read and write the
 /// prefix <c>app/</c>.
 /// </summary>
-public sealed class NodeWithUsers : IAsyncLifetime
+public class NodeWithUsers : IAsyncLifetime
 {
     private LoopbackCluster _cluster = null!;
+
+    private protected virtual ILauncher Launcher => Launchers.Any;
 
     public RaftStoreClient Root { get; private set; } = null!;
 
@@ -34,7 +36,7 @@ public sealed class NodeWithUsers : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
-        _cluster = await LoopbackCluster.StartSecuredAsync(Launchers.Any, 1);
+        _cluster = await LoopbackCluster.StartSecuredAsync(Launcher, 1);
         Root = Connect(options => (options.User, options.Password) = ("root", "secret"));
         await Root.Auth.PutRoleAsync(
             new RoleInfo { Name = "app", Permissions = [new RolePermission(Prefix: "app/") { Access = "readwrite" }] }
@@ -46,5 +48,15 @@ public sealed class NodeWithUsers : IAsyncLifetime
     {
         await Root.DisposeAsync();
         _cluster.Dispose();
+        GC.SuppressFinalize(this);
     }
+}
+
+/// <summary>
+/// The same server in a process of its own, for tests that count connections. In the test's process it would share the
+/// thread pool with all other tests, and a client opens more connections to a node that stalls.
+/// </summary>
+public sealed class NodeProcessWithUsers : NodeWithUsers
+{
+    private protected override ILauncher Launcher => new ProcessLauncher();
 }

@@ -3,7 +3,7 @@ using RaftStore.Client.Tests.Fakes;
 namespace RaftStore.Client.Tests.Transport;
 
 /// <summary>Many calls at once, against servers with TLS and users.</summary>
-public sealed class BurstTests(NodeWithUsers node) : IClassFixture<NodeWithUsers>
+public sealed class BurstTests(NodeProcessWithUsers node) : IClassFixture<NodeProcessWithUsers>
 {
     /// <summary>A get with options is never batched.</summary>
     private static readonly ReadOptions Alone = new();
