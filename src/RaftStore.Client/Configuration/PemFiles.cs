@@ -40,11 +40,12 @@ internal sealed class PemFiles
             options.CaFile,
             options.CertificateFile,
             options.KeyFile,
-            e => new ArgumentException($"CaFile '{options.CaFile}' cannot be used: {e.Message}", e),
-            e => new ArgumentException(
-                $"CertificateFile '{options.CertificateFile}' with KeyFile '{options.KeyFile ?? options.CertificateFile}' cannot be used: {e.Message}",
-                e
-            )
+            (_, e) => new ArgumentException($"CaFile '{options.CaFile}' cannot be used: {e.Message}", e),
+            (_, e) =>
+                new ArgumentException(
+                    $"CertificateFile '{options.CertificateFile}' with KeyFile '{options.KeyFile ?? options.CertificateFile}' cannot be used: {e.Message}",
+                    e
+                )
         );
 
     /// <param name="caFile">The CAs to trust; null for the system's trust store.</param>
@@ -52,15 +53,16 @@ internal sealed class PemFiles
     /// <param name="keyFile">The certificate's key; null if it is in the certificate's file.</param>
     /// <param name="caError">Creates the exception to throw if the CAs cannot be loaded.</param>
     /// <param name="certificateError">
-    /// Creates the exception to throw if the certificate or its key cannot be loaded.
+    /// Creates the exception to throw if the certificate or its key cannot be loaded. It gets the path of the file that
+    /// cannot be read, or the certificate's path if both were read.
     /// </param>
     /// <returns>Null if there are no files.</returns>
     public static SslClientAuthenticationOptions? Read(
         string? caFile,
         string? certificateFile,
         string? keyFile,
-        Func<Exception, Exception> caError,
-        Func<Exception, Exception> certificateError
+        Func<string, Exception, Exception> caError,
+        Func<string, Exception, Exception> certificateError
     )
     {
         if (caFile is null && certificateFile is null)
@@ -213,18 +215,23 @@ internal sealed class PemFiles
         private string? _loggedError;
 
         /// <param name="parse">Gets the files' contents, and the value in use.</param>
-        public Part(string[] paths, Func<string[], T?, T> parse, Func<Exception, Exception> error)
+        public Part(string[] paths, Func<string[], T?, T> parse, Func<string, Exception, Exception> error)
         {
             _paths = paths;
             _parse = parse;
-            try
+            _texts = Array.ConvertAll(paths, path => Load(path, () => File.ReadAllText(path)));
+            Value = Load(paths[0], () => parse(_texts, null));
+
+            TResult Load<TResult>(string path, Func<TResult> step)
             {
-                _texts = Array.ConvertAll(paths, File.ReadAllText);
-                Value = parse(_texts, null);
-            }
-            catch (Exception e) when (IsBadFile(e))
-            {
-                throw error(e);
+                try
+                {
+                    return step();
+                }
+                catch (Exception e) when (IsBadFile(e))
+                {
+                    throw error(path, e);
+                }
             }
         }
 

@@ -31,8 +31,8 @@ internal static class TlsFiles
             caFile,
             certificate,
             key,
-            e => Error(caName, caFile!, e),
-            e => Error("--cert", certificate!, e)
+            (path, e) => Error(caName, path, e),
+            (path, e) => Error(path == certificate ? "--cert" : "--key", path, e)
         );
     }
 

@@ -71,6 +71,7 @@ public sealed class TlsFilesTests : IDisposable
     [InlineData("--cert DIR/empty", "--cert and --key must be given together")]
     [InlineData("--key DIR/empty", "--cert and --key must be given together")]
     [InlineData("--cert DIR/missing --key DIR/empty", "--cert 'DIR/missing' cannot be read: it does not exist")]
+    [InlineData("--cert DIR/empty --key DIR/missing", "--key 'DIR/missing' cannot be read: it does not exist")]
     [InlineData("--cert DIR/empty --key DIR/empty", "--cert 'DIR/empty' cannot be used: ")]
     public async Task File_Unusable_ExitsWith2AndNamesTheOption(string options, string message)
     {
