@@ -91,6 +91,9 @@ public sealed partial record ArchiveFile(ClusterId Cluster, long Revision, DateT
         // The groups are 1 revision, 2 time, 3 after, 4 key id. If the name does not match, the time is empty.
         GroupCollection parts = Pattern.Match(name).Groups;
         string? keyId = parts[4].Success ? parts[4].Value : null;
+
+        long Number(int group) => long.Parse(parts[group].ValueSpan, CultureInfo.InvariantCulture);
+
         return DateTime.TryParseExact(
             parts[2].Value,
             TimeFormat,
@@ -109,7 +112,5 @@ public sealed partial record ArchiveFile(ClusterId Cluster, long Revision, DateT
                 Bytes = bytes,
             }
             : null;
-
-        long Number(int group) => long.Parse(parts[group].ValueSpan, CultureInfo.InvariantCulture);
     }
 }

@@ -47,6 +47,8 @@ internal sealed class ArchiveRestore(BackupArchive archive, RestorePoint point, 
             catch (BackupException failure) when (failure.Error != BackupError.Unavailable && _reading is { } file)
             {
                 failures.Add(failure);
+
+                // If the encryption key does not fit this file, drop all such files at once.
                 catalog = catalog.Without(
                     archive.CanRead(file)
                         ? [file]
@@ -56,6 +58,7 @@ internal sealed class ArchiveRestore(BackupArchive archive, RestorePoint point, 
             catch (BackupException failure)
                 when (failure.Error != BackupError.Unavailable && failures is [var first, ..])
             {
+                // The restore is impossible without the dropped files, so the first of them is the real cause.
                 throw new BackupException(first.Error, $"{first.Message}. Without that file, {failure.Message}", first);
             }
         }
@@ -66,6 +69,9 @@ internal sealed class ArchiveRestore(BackupArchive archive, RestorePoint point, 
             ? $"revision {revisions.First}"
             : $"revisions {revisions.First} to {revisions.Last}";
 
+    /// <summary>
+    /// Loads a full backup, replays the change files after it, and checks that the result is the requested state.
+    /// </summary>
     private RestoredStore Attempt(BackupCatalog catalog)
     {
         ReplayTarget target = point.Time is { } time
@@ -93,8 +99,10 @@ internal sealed class ArchiveRestore(BackupArchive archive, RestorePoint point, 
         {
             ChangeArchiveReplayer replay = new(store, target);
             bool needsMore = true;
+
+            // Each change file names the one before it. These names tell the operator which files are missing.
             HashSet<string> linked = [];
-            foreach (ArchiveFile file in plan.Skip(1).TakeWhile(_ => needsMore))
+            foreach (ArchiveFile file in plan.Skip(1))
             {
                 (needsMore, EntryId entry) = Read(file, reader =>
                 {
@@ -106,24 +114,14 @@ internal sealed class ArchiveRestore(BackupArchive archive, RestorePoint point, 
                 {
                     last = entry;
                 }
-            }
 
-            // A file that repairs a gap may span many changes of users. The shorter files that it overlaps may have the
-            // users in between. The query is lazy, so it ends as soon as the tables are no longer in doubt.
-            IEnumerable<ArchiveFile> overlapped = catalog
-                .Changes.Except(plan)
-                .Where(file => file.After <= store.Current.Revision && archive.CanRead(file))
-                .Reverse()
-                .TakeWhile(file => !point.KeysOnly && file.Revision >= replay.TablesInDoubt?.First);
-            foreach (ArchiveFile file in overlapped)
-            {
-                Read(file, reader =>
+                if (!needsMore)
                 {
-                    replay.ApplyTables(BackupArchive.OpenChanges(file, reader, progress));
-                    return 0;
-                });
+                    break;
+                }
             }
 
+            ApplyOverlappedTables(catalog, plan, store, replay);
             CheckDoubts(
                 replay,
                 plan[0],
@@ -132,6 +130,9 @@ internal sealed class ArchiveRestore(BackupArchive archive, RestorePoint point, 
                     .OfType<ArchiveFile>()
                     .Except(catalog.Changes)
             );
+
+            // A restore to a time or to the newest state may have run out of files too early, unless the backup is from
+            // exactly the requested time.
             if (needsMore && point.Revision == long.MaxValue && plan[0].Time != point.Time)
             {
                 CheckEnd(catalog, plan);
@@ -146,6 +147,34 @@ internal sealed class ArchiveRestore(BackupArchive archive, RestorePoint point, 
         }
     }
 
+    /// <summary>
+    /// Looks for the right tables in files outside the plan. A file that repairs a gap may span many changes of users,
+    /// and the shorter files that it overlaps may have the users in between.
+    /// </summary>
+    private void ApplyOverlappedTables(
+        BackupCatalog catalog,
+        IReadOnlyList<ArchiveFile> plan,
+        KvStore store,
+        ChangeArchiveReplayer replay
+    )
+    {
+        // The query is lazy, so it ends as soon as the tables are no longer in doubt.
+        IEnumerable<ArchiveFile> overlapped = catalog
+            .Changes.Except(plan)
+            .Where(file => file.After <= store.Current.Revision && archive.CanRead(file))
+            .Reverse()
+            .TakeWhile(file => !point.KeysOnly && file.Revision >= replay.TablesInDoubt?.First);
+        foreach (ArchiveFile file in overlapped)
+        {
+            Read(file, reader =>
+            {
+                replay.ApplyTables(BackupArchive.OpenChanges(file, reader, progress));
+                return 0;
+            });
+        }
+    }
+
+    /// <summary>Locates a time with the newest change file, which knows the most about the leaders' clocks.</summary>
     private ReplayTarget TargetAt(DateTime time, BackupCatalog catalog)
     {
         ArchiveFile? newest = catalog
@@ -220,6 +249,8 @@ internal sealed class ArchiveRestore(BackupArchive archive, RestorePoint point, 
             && last.Revision == reached
             && !plan.Contains(last)
             && (archive.CanRead(last) || plan[0].Time < last.Time);
+
+        // Newer users may be in that skipped file, or else in a missing backup of the same revision.
         ArchiveFile? lost = isLastSkipped
             ? last
             : catalog.Missing.FirstOrDefault(file =>

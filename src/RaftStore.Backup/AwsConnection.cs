@@ -127,7 +127,9 @@ internal sealed class AwsConnection(Func<string, string?> environment, Cancellat
     // .NET names the faults of a certificate only in the message.
     private string ExplainTls(Exception cause)
     {
-        if (Names("UntrustedRoot") || Names("PartialChain"))
+        bool Mentions(string fault) => cause is AuthenticationException && cause.Message.Contains(fault);
+
+        if (Mentions("UntrustedRoot") || Mentions("PartialChain"))
         {
             string bundle = Variable("AWS_CA_BUNDLE") is { } path
                 ? $"Add that CA to {path} (AWS_CA_BUNDLE)"
@@ -135,24 +137,22 @@ internal sealed class AwsConnection(Func<string, string?> environment, Cancellat
             return $"the server's certificate is from an unknown CA. {bundle}";
         }
 
-        if (Names("NotTimeValid"))
+        if (Mentions("NotTimeValid"))
         {
             return "the server's certificate has expired, or is not valid yet. "
                 + "Renew it, or correct this machine's clock";
         }
 
-        if (Names("NameMismatch"))
+        if (Mentions("NameMismatch"))
         {
             return "the server's certificate is for another host name. Use one of its names in the endpoint's URL";
         }
 
-        if (Names("certificate"))
+        if (Mentions("certificate"))
         {
             return $"the server's certificate was refused. {cause.Message}";
         }
 
         return $"the TLS handshake failed. If the server has no TLS, use http://. {cause.Message}";
-
-        bool Names(string fault) => cause is AuthenticationException && cause.Message.Contains(fault);
     }
 }

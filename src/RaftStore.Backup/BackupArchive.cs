@@ -10,11 +10,20 @@ namespace RaftStore.Backup;
 /// cluster id.
 /// </summary>
 /// <remarks>
+/// <para>
 /// The target is the directory or the S3 prefix. A file whose <see cref="ArchiveFile.After"/> is null is a full backup;
-/// any other is a change file.
-/// Full backups and change files both use the checksummed snapshot format, and can be encrypted. Every method blocks,
-/// and reports failures as <see cref="BackupException"/>. Each <c>progress</c> callback receives the number of bytes
-/// processed since its previous call, and may block. Not thread-safe.
+/// any other is a change file. Both use the checksummed snapshot format, and can be encrypted.
+/// </para>
+/// <para>
+/// A listing may leave out files, so files are also found by name. The cluster's <see cref="BackupManifest"/> names the
+/// backups and the newest change file, and each change file links to the one before it. To archive, a node calls
+/// <see cref="Write"/> and then <see cref="Publish"/>. To prune, it publishes a manifest that no longer keeps the old
+/// files, and then calls <see cref="DeletePruned"/>.
+/// </para>
+/// <para>
+/// Every method blocks, and reports failures as <see cref="BackupException"/>. Each <c>progress</c> callback receives
+/// the number of bytes processed since its previous call, and may block. Not thread-safe.
+/// </para>
 /// </remarks>
 public sealed class BackupArchive : IDisposable
 {
@@ -215,6 +224,13 @@ public sealed class BackupArchive : IDisposable
     ) =>
         TranslateIoErrors(() =>
         {
+            void Encode(SnapshotSink sink)
+            {
+                using SnapshotEncoder encoder = new(file.Cluster, metadata, sink);
+                write(encoder);
+                encoder.Complete();
+            }
+
             try
             {
                 _target.Write(file.Path, _keys is null ? Encode : sink => _keys.Encrypt(file.Path, sink, Encode));
@@ -251,13 +267,6 @@ public sealed class BackupArchive : IDisposable
             }
 
             return 0;
-
-            void Encode(SnapshotSink sink)
-            {
-                using SnapshotEncoder encoder = new(file.Cluster, metadata, sink);
-                write(encoder);
-                encoder.Complete();
-            }
         });
 
     /// <summary>
@@ -427,6 +436,8 @@ public sealed class BackupArchive : IDisposable
         TranslateIoErrors(() =>
         {
             DeleteFailed();
+
+            // The files to look for are those that the stored manifest names, and those that the caller knew.
             BackupManifest? found = ReadManifest(cluster);
             BackupManifest named = found ?? known ?? new(cluster);
             if (found is not null && known is not null)
@@ -435,6 +446,8 @@ public sealed class BackupArchive : IDisposable
             }
 
             HashSet<ArchiveFile> missing = [];
+
+            // First the backups: those that are listed, and those that only the manifest names.
             IEnumerable<ArchiveFile> listed = ListBackups(cluster)
                 .Select(file => file with { IsVerified = file.IsVerified || named.Keeps(file) });
             SortedSet<ArchiveFile> backups = new(listed, ArchiveFile.ByName);
@@ -443,6 +456,7 @@ public sealed class BackupArchive : IDisposable
                 AddIfExists(backup with { IsVerified = true }, backups, missing);
             }
 
+            // Then the change files: those that are listed, the newest one, and those that others link to.
             long from = FirstRevisionToList(named, backups, isKnown: known is not null);
             SortedSet<ArchiveFile> changes = new(
                 Changes(cluster, from, long.MaxValue).Except(_failed),
@@ -465,7 +479,7 @@ public sealed class BackupArchive : IDisposable
         });
 
     /// <summary>The revision at which a listing of the files with changes starts.</summary>
-    /// <param name="isKnown">Whether the caller already had a manifest.</param>
+    /// <param name="isKnown">True for <see cref="ListNewest"/>, which starts at the newest intact backup.</param>
     private long FirstRevisionToList(BackupManifest named, SortedSet<ArchiveFile> backups, bool isKnown)
     {
         if (_showsDeleted)
@@ -485,13 +499,15 @@ public sealed class BackupArchive : IDisposable
     /// <summary>Adds the files that the listing left out, from the newest back to a revision.</summary>
     private void FollowLinks(SortedSet<ArchiveFile> changes, HashSet<ArchiveFile> missing, long from)
     {
+        // A file that changes only users or settings ends where it starts, so it cannot close a gap.
         HashSet<long> ends = [.. changes.Where(file => file.After < file.Revision).Select(file => file.Revision)];
-        for (Stack<ArchiveFile> pending = new(changes); pending.TryPop(out ArchiveFile? file); )
+        Stack<ArchiveFile> pending = new(changes);
+        while (pending.TryPop(out ArchiveFile? file))
         {
+            // There is a gap before this file if no other file ends where it starts.
+            bool followsGap = file.After > from && !ends.Contains(file.After.Value);
             if (
-                // There is a gap before this file if no other file ends where it starts.
-                file.After > from
-                && !ends.Contains(file.After.Value)
+                followsGap
                 && ArchiveFile.Parse(file.Cluster, LinkOf(file) ?? "", bytes: 0) is { After: not null } previous
                 && previous.Revision >= from
                 && AddIfExists(previous, changes, missing)

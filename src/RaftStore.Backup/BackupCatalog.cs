@@ -146,6 +146,9 @@ public sealed record BackupCatalog(
             ?? throw NotFound(
                 $"there is no {(point.Backup is null ? "verified backup" : $"backup '{point.Backup}'")} at or before that point"
             );
+
+        // Only the replay can tell whether a time was reached. The newest state needs an archive without a gap, unless
+        // an inexact result is allowed.
         if (
             reached >= point.Revision
             || point.Time is not null

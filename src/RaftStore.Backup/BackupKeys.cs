@@ -63,6 +63,19 @@ public sealed class BackupKeys
         byte[] chunk = new byte[ChunkBytes + TagBytes];
         int count = 0;
         long number = 0;
+
+        void Seal(bool isLast)
+        {
+            cipher.Encrypt(
+                NonceOf(number++, isLast),
+                chunk.AsSpan(0, count),
+                chunk.AsSpan(0, count),
+                chunk.AsSpan(count, TagBytes)
+            );
+            sink(chunk.AsSpan(0, count + TagBytes));
+            count = 0;
+        }
+
         sink([.. Magic, .. salt]);
         write(bytes =>
         {
@@ -82,18 +95,6 @@ public sealed class BackupKeys
             }
         });
         Seal(isLast: true);
-
-        void Seal(bool isLast)
-        {
-            cipher.Encrypt(
-                NonceOf(number++, isLast),
-                chunk.AsSpan(0, count),
-                chunk.AsSpan(0, count),
-                chunk.AsSpan(count, TagBytes)
-            );
-            sink(chunk.AsSpan(0, count + TagBytes));
-            count = 0;
-        }
     }
 
     /// <summary>True if the key file has the key with that id.</summary>

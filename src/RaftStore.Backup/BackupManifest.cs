@@ -136,6 +136,7 @@ public sealed record BackupManifest(ClusterId Cluster)
     /// </summary>
     public BackupManifest Merge(BackupManifest earlier)
     {
+        // Take only newer backups. An older one that this manifest lacks may have been pruned.
         IEnumerable<ArchiveFile> newer = earlier.Backups.Where(backup =>
             ArchiveFile.ByName.Compare(backup, Backups.Max) > 0 && !Repaired.Contains(backup)
         );
@@ -166,11 +167,13 @@ public sealed record BackupManifest(ClusterId Cluster)
             return this;
         }
 
-        // Lost backups may come back, so their loss must not lead to deletions. They go only when the rules would drop
-        // them anyway.
+        // Changes are kept from the oldest of the last few backups on, or from the verified backup if that is older.
         long oldestNeeded =
             Backups.Count > retention.Last ? Math.Min(Backups[^retention.Last].Revision, verified.Revision) : 0;
         long first = Math.Max(FirstRevision, oldestNeeded);
+
+        // Lost backups may come back, so their loss must not lead to deletions. They go only when the rules would drop
+        // them anyway.
         IReadOnlyList<ArchiveFile> keptIfIntact = retention.Select(
             Backups.Union(Repaired.Where(file => file.After is null))
         );
@@ -204,6 +207,10 @@ public sealed record BackupManifest(ClusterId Cluster)
 
         ILookup<string, string> lines = rest.Select(line => line.Split(' ', 2))
             .ToLookup(parts => parts[0], parts => parts[^1]);
+
+        ImmutableSortedSet<ArchiveFile> Files(string kind) =>
+            None.Union(lines[kind].Select(name => ArchiveFile.Parse(cluster, name, bytes: 0)).OfType<ArchiveFile>());
+
         return !Digits.TryParse(lines["from"].FirstOrDefault(), out long first)
             ? null
             : new(cluster)
@@ -218,9 +225,6 @@ public sealed record BackupManifest(ClusterId Cluster)
                 Lost = Files("lost"),
                 Repaired = Files("repaired"),
             };
-
-        ImmutableSortedSet<ArchiveFile> Files(string kind) =>
-            None.Union(lines[kind].Select(name => ArchiveFile.Parse(cluster, name, bytes: 0)).OfType<ArchiveFile>());
     }
 
     internal byte[] Encode()

@@ -66,9 +66,12 @@ internal sealed class DirectoryTarget(string root, IFileSystem files) : BackupTa
         if (!files.DirectoryExists(folder))
         {
             files.CreateDirectory(folder);
+
+            // The parent folders may be new too, so make their entries durable.
             Array.ForEach([cluster, root, Path.GetDirectoryName(root) ?? root], files.SyncDirectory);
         }
 
+        // Delete the unfinished files of crashed nodes.
         foreach (
             string abandoned in Directory
                 .GetFiles(cluster, "*" + TemporarySuffix)

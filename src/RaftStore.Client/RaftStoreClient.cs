@@ -29,6 +29,8 @@ public sealed class RaftStoreClient : IRaftStoreClient
         options.Validate();
         _context = new ClientContext(options);
         _runner = new RequestRunner(_context);
+
+        // Call each handler separately, so that one handler's exception does not keep the event from the others.
         _runner.Endpoints.StateChanged += change =>
             StateChanged
                 ?.GetInvocationList()
@@ -113,6 +115,7 @@ public sealed class RaftStoreClient : IRaftStoreClient
         ReadOptions? options = null,
         CancellationToken cancellationToken = default
     ) =>
+        // Only plain gets can share a batch. A traced get needs a span of its own.
         options is null && !RaftStoreTelemetry.IsTraced
             ? _gets.GetAsync(key, cancellationToken)
             : SendGetAsync(key, options, TimeSpan.MaxValue, cancellationToken);
@@ -410,6 +413,7 @@ public sealed class RaftStoreClient : IRaftStoreClient
                 Lease = response.Number("RaftStore-Lease", NumberStyles.AllowLeadingSign) ?? 0,
                 LastChange = options is { WithLastChange: true } ? ChangeInfo.Of(response) : null,
             },
+            // Only a node's 404 has a revision, and means that the key is missing. Any other 404 is an error.
             404 when response.Number("RaftStore-Revision") is not null => null,
             _ => throw response.ToException(),
         };

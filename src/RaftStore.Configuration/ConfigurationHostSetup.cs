@@ -9,8 +9,8 @@ using Microsoft.Extensions.Options;
 namespace RaftStore.Configuration;
 
 /// <summary>
-/// Makes a host bind its options within a <see cref="ConfigurationReadScope"/>, and connects each RaftStore source to
-/// the host's logger.
+/// Makes a host bind its options within a <see cref="ConfigurationReadScope"/>, so that all values of an options object
+/// come from one revision. Also connects each RaftStore source to the host's logger.
 /// </summary>
 /// <remarks>
 /// An extension method on a configuration builder has no access to the host's service collection. Like
@@ -56,6 +56,8 @@ internal sealed class ConfigurationHostSetup : IObserver<DiagnosticListener>, IO
             host.ConfigureServices(
                 (context, services) =>
                 {
+                    // WebApplicationBuilder and HostApplicationBuilder have a ConfigurationManager. With other
+                    // builders, the application calls AddRaftStoreConfiguration.
                     if (context.Configuration is ConfigurationManager && ProvidersOf(context.Configuration).Any())
                     {
                         AddTo(services);

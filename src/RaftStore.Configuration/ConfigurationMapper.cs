@@ -101,10 +101,19 @@ internal sealed class ConfigurationMapper(string prefix, RaftStoreConfigurationO
             }
 
             string path = NameOf(entry).Replace('/', ':');
-            bool isShadowed = path.Length > 0 && !winners.TryAdd(path, entry);
-            if (isShadowed && IsNew(winners[path]))
+            if (path.Length == 0)
             {
-                ConfigurationLog.Shadowed(log, entry.Key.ToString(), winners[path].Key.ToString());
+                // The key is the prefix itself.
+                continue;
+            }
+
+            if (!winners.TryGetValue(path, out StoreEntry? winner))
+            {
+                winners.Add(path, entry);
+            }
+            else if (IsNew(winner))
+            {
+                ConfigurationLog.Shadowed(log, entry.Key.ToString(), winner.Key.ToString());
             }
         }
 

@@ -35,10 +35,10 @@ public static class RaftStoreConfigurationExtensions
     )
     {
         ArgumentException.ThrowIfNullOrEmpty(connectionName);
-        return Add(builder, prefix, configure, Read);
 
         RaftStoreClientOptions Read(IConfigurationBuilder others, Action<RaftStoreClientOptions>? configureClient)
         {
+            // A ConfigurationManager can be read while it is built. Any other builder needs a temporary copy.
             using ConfigurationRoot? temporary = others is IConfiguration ? null : BuildOtherSources(others);
             return (temporary ?? (IConfiguration)others).GetRaftStoreClientOptions(connectionName, client =>
             {
@@ -47,6 +47,8 @@ public static class RaftStoreConfigurationExtensions
                 configureClient?.Invoke(client);
             });
         }
+
+        return Add(builder, prefix, configure, Read);
     }
 
     /// <summary>

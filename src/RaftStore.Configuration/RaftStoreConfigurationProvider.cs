@@ -12,6 +12,12 @@ namespace RaftStore.Configuration;
 /// last good copy. A loop that is behind skips to the newest revision. Published values are never modified, so readers
 /// need no lock.
 /// </summary>
+/// <remarks>
+/// The loops are <see cref="RunAsync"/>, <see cref="ReloadAsync"/> and <see cref="SaveAsync"/>, in this order. While
+/// <see cref="Load"/> waits, the first loop does all three steps itself, so that their failures reach the caller. If
+/// the store cannot be read then, the provider starts from the last good copy, or empty if it is optional, and keeps
+/// trying.
+/// </remarks>
 [SuppressMessage(
     "Usage",
     "VSTHRD002",
@@ -44,7 +50,7 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
     private readonly object _publishing = new();
 
     private volatile ConfigurationSnapshot _snapshot = ConfigurationSnapshot.Copy([]);
-    private Task? _saving;
+    private Task? _saving; // null until Load has started the loops
 
     public RaftStoreConfigurationProvider(
         string prefix,
@@ -61,8 +67,12 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
         _mapper = new ConfigurationMapper(prefix, options, _log);
     }
 
+    /// <summary>
+    /// Passes log lines on to the host's logger, which does not exist yet while the configuration is loaded.
+    /// </summary>
     public DeferredLogger HostLog { get; } = new();
 
+    /// <summary>The current values, or within a read scope, the values that the scope saw first.</summary>
     private ConfigurationSnapshot Snapshot => ConfigurationReadScope.Pin(this, _snapshot);
 
     public override bool TryGet(string key, out string? value) => Snapshot.Values.TryGetValue(key, out value);
@@ -115,6 +125,7 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
     private static Channel<T> NewestOnly<T>() =>
         Channel.CreateBounded<T>(new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropOldest });
 
+    /// <summary>Classifies a failure, so that repeated failures of one kind are logged only once.</summary>
     private static string KindOf(Exception e)
     {
         if (e is not RaftStoreException failure)
@@ -253,14 +264,17 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
             $"The configuration '{_prefix}' could not be loaded from RaftStore. {failure.Message.TrimEnd('.')}.";
         string withReason =
             $"{message} {_file?.Problem ?? "To start while the store is down, set LastGoodCopyPath or Optional."}";
-        bool hasFallback =
+
+        // An outage, or the wrong cluster, permits a start without the store. Other failures, such as a refused login
+        // or invalid JSON, stop the application.
+        bool mayFallBack =
             failure is RaftStoreException { IsTransient: true } or EmptyClusterException
             || (copy is not null && failure is RaftStoreException { Code: RaftStoreErrorCode.WrongCluster });
-        if (!hasFallback || (copy is null && !_isOptional))
+        if (!mayFallBack || (copy is null && !_isOptional))
         {
             // Nobody will dispose of a provider that failed to load.
             Stop();
-            _loaded.TrySetException(new InvalidOperationException(hasFallback ? withReason : message, failure));
+            _loaded.TrySetException(new InvalidOperationException(mayFallBack ? withReason : message, failure));
             return false;
         }
 

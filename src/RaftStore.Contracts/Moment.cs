@@ -100,8 +100,14 @@ public sealed partial record Moment
     /// <summary>Adds up the parts of an age such as <c>1h30m</c>; null if the text is something else.</summary>
     private static TimeSpan? ParseAge(string text)
     {
+        Match match = AgeParts().Match(text);
+        if (!match.Success)
+        {
+            return null;
+        }
+
         long totalMs = 0;
-        foreach (string part in AgeParts().Match(text).Groups["part"].Captures.Select(capture => capture.Value))
+        foreach (string part in match.Groups["part"].Captures.Select(capture => capture.Value))
         {
             // ApiDuration has no unit for days, so parse them as hours, and multiply below.
             string duration = part.Replace('d', 'h');
@@ -117,7 +123,7 @@ public sealed partial record Moment
             }
         }
 
-        return AgeParts().IsMatch(text) ? TimeSpan.FromMilliseconds(totalMs) : null;
+        return TimeSpan.FromMilliseconds(totalMs);
     }
 
     [GeneratedRegex(@"\A(?<part>[0-9]+(?:ms|s|m|h|d)){1,5}\z")]

@@ -111,21 +111,29 @@ internal sealed class RaftStoreXmlRepository(IRaftStoreClient client, string pre
         ArgumentNullException.ThrowIfNull(chooseElements);
         DeletableKeyElement[] candidates = [.. List().Select(entry => new DeletableKeyElement(entry))];
         chooseElements(candidates);
-        return candidates
+        IOrderedEnumerable<DeletableKeyElement> chosen = candidates
             .Where(candidate => candidate.DeletionOrder is not null)
-            .OrderBy(candidate => candidate.DeletionOrder)
-            .All(candidate =>
+            .OrderBy(candidate => candidate.DeletionOrder);
+        foreach (DeletableKeyElement element in chosen)
+        {
+            if (!TryDelete(element.Entry))
             {
-                DeleteOptions ifUnchanged = new()
-                {
-                    Condition = WriteCondition.IfRevision(candidate.Entry.ModRevision),
-                };
+                return false;
+            }
+        }
 
-                // Revision 0 means that another instance has deleted the element.
-                return client.DeleteAsync(candidate.Entry.Key, ifUnchanged).GetAwaiter().GetResult()
-                    is { Applied: true }
-                        or { CurrentModRevision: 0 };
-            });
+        return true;
+    }
+
+    /// <returns>False if the entry was changed meanwhile.</returns>
+    private bool TryDelete(StoreEntry entry)
+    {
+        DeleteOptions ifUnchanged = new() { Condition = WriteCondition.IfRevision(entry.ModRevision) };
+
+        // Revision 0 means that another instance has deleted the element.
+        return client.DeleteAsync(entry.Key, ifUnchanged).GetAwaiter().GetResult()
+            is { Applied: true }
+                or { CurrentModRevision: 0 };
     }
 
     private sealed class DeletableKeyElement(StoreEntry entry) : IDeletableElement

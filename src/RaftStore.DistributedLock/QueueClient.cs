@@ -65,7 +65,7 @@ internal sealed class QueueClient(
             catch (RaftStoreException e)
                 when (e.Code == RaftStoreErrorCode.Compacted || (e.IsTransient && !expiry.IsCancellationRequested))
             {
-                // The caller has left the queue, and joins it again.
+                // A compaction or an outage made a request fail. The caller has left the queue, and joins it again.
             }
 
             caller.ThrowIfCancellationRequested();
@@ -102,11 +102,15 @@ internal sealed class QueueClient(
             }
             catch (RaftStoreException e) when (e.Code == RaftStoreErrorCode.Compacted)
             {
-                // The writer's key has left the queue, and another joins it.
+                // A compaction made a read fail. This attempt has withdrawn its key, so try again with a new one.
             }
         }
     }
 
+    /// <summary>
+    /// One attempt of an upgrade: reads the queue, puts the writer's key, and waits for the readers ahead. If the queue
+    /// has changed between the read and the put, it reads again. Unless it succeeds, it withdraws the key.
+    /// </summary>
     private async Task<bool> JoinAsWriterAsync(
         string queue,
         ILockHandle claim,
@@ -125,6 +129,8 @@ internal sealed class QueueClient(
             {
                 ListResult listed = await client.ListAsync(queue, caller).ConfigureAwait(false);
                 IReadOnlyList<StoreEntry> entries = listed.Entries;
+
+                // The keys that conflict with a reader are the writers'. Without one, the upgrade goes to the end.
                 StoreEntry? writer = entries.Where(reader.ConflictsWith).MinBy(QueueRule.PositionOf);
                 long position = writer is null ? long.MaxValue : QueueRule.PositionOf(writer);
                 bool isFree = !entries.Any(entry => rule.IsAhead(entry, position));
@@ -133,7 +139,8 @@ internal sealed class QueueClient(
                     return false;
                 }
 
-                // The conditions keep both the position and isFree true until the put.
+                // The put must fail if what was read is outdated: if the first writer has left, or one has appeared.
+                // At the end of the queue, a new reader would be ahead too, so a free queue must still have none.
                 TxnBuilder txn = writer is null
                     ? client.Txn().IfAbsent(reader.Conflicts)
                     : client.Txn().IfExists(writer.Key);
@@ -153,6 +160,8 @@ internal sealed class QueueClient(
                         isFree
                         || await WaitAsync(rule, key, joined.Revision, claim, expiry, caller).ConfigureAwait(false);
                     isUpgraded = isAdmitted && !claim.Lost.IsCancellationRequested;
+
+                    // Apart from a timeout, the wait fails only if the claim or the key is lost.
                     bool hasTimedOut = expiry.IsCancellationRequested && !claim.Lost.IsCancellationRequested;
                     if (!isUpgraded && !hasTimedOut)
                     {
@@ -196,6 +205,8 @@ internal sealed class QueueClient(
         {
             // The lock's token is the revision that created its key. All keys that existed just before are ahead of it.
             long position = claim.Fence.Token;
+
+            // The server names a lock's key after the lock and the lease.
             string key = string.Create(CultureInfo.InvariantCulture, $"{name}/{claim.Lease:x}");
             bool isFree = await IsFreeAsync(rule, key, position, caller).ConfigureAwait(false);
             bool isAdmitted =

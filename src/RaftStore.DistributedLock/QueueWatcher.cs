@@ -67,7 +67,8 @@ internal sealed class QueueWatcher(IRaftStoreClient client, TimeProvider clock, 
             }
 
             watch = _watches[queue];
-            if (watch.View is null || !TryResume(waiter, watch.View))
+            bool isDecided = watch.View is not null && TryResume(waiter, watch.View);
+            if (!isDecided)
             {
                 watch.Waiters.Add(waiter);
             }
@@ -76,6 +77,7 @@ internal sealed class QueueWatcher(IRaftStoreClient client, TimeProvider clock, 
         }
     }
 
+    /// <summary>Removes a waiter. The last waiter of a queue stops the watch.</summary>
     private void Remove(string queue, Waiter waiter, QueueWatch watch)
     {
         lock (_gate)
@@ -90,6 +92,7 @@ internal sealed class QueueWatcher(IRaftStoreClient client, TimeProvider clock, 
         watch.Stop.Cancel();
     }
 
+    /// <summary>Unregisters a watch; false if that has happened already, and another may have its place.</summary>
     private bool TryForget(string queue, QueueWatch watch) =>
         _watches.GetValueOrDefault(queue) == watch && _watches.Remove(queue);
 
@@ -112,10 +115,13 @@ internal sealed class QueueWatcher(IRaftStoreClient client, TimeProvider clock, 
             }
             catch (RaftStoreException e) when (e.IsTransient && watch.View is null)
             {
+                // The first read of the queue has failed. After its first view, the client outlasts outages by itself.
+                // A restart would then be wrong too, because the waiters' counts depend on seeing every change.
                 await Task.Delay(RetryDelay, clock).ConfigureAwait(false);
             }
             catch (Exception e)
             {
+                // Fail all waiters, and let the next one start a new watch. If the watch was stopped, there are none.
                 lock (_gate)
                 {
                     TryForget(queue, watch);
@@ -150,6 +156,7 @@ internal sealed class QueueWatcher(IRaftStoreClient client, TimeProvider clock, 
 
         public List<Waiter> Waiters { get; } = [];
 
+        /// <summary>The latest state of the queue; null until it has been read.</summary>
         public StoreView? View { get; set; }
     }
 
@@ -158,7 +165,7 @@ internal sealed class QueueWatcher(IRaftStoreClient client, TimeProvider clock, 
     /// </summary>
     private sealed class Waiter(QueueRule rule, ByteSequence key, long revision)
     {
-        private long? _position;
+        private long? _position; // null until a view has shown the key
         private int _ahead;
 
         public TaskCompletionSource<bool> IsAdmitted { get; } = new();

@@ -133,37 +133,11 @@ internal static class EtcdMarshaller<T>
     {
         if (message is WatchResponse { Events: null, EncodedEvents: var events })
         {
-            // Set the payload length first, so that gRPC can write to the connection without an intermediate buffer.
-            ArrayBufferWriter<byte> head = _watchHead ??= new();
-            head.ResetWrittenCount();
-            EtcdModel.Instance.Serialize(head, message);
-            int eventBytes = events?.Sum(encoded => encoded.Length) ?? 0;
-            context.SetPayloadLength(head.WrittenCount + eventBytes);
-            IBufferWriter<byte> target = context.GetBufferWriter();
-            target.Write(head.WrittenSpan);
-            if (events is not null)
-            {
-                WriteEvents(target, events, eventBytes);
-            }
+            WriteWatchResponse(message, events, context);
         }
         else if (message is SnapshotResponse { Blob.IsEmpty: false } piece)
         {
-            // The same for a snapshot's bytes. Write the field's tag and its length as a varint by hand, so that the
-            // bytes can follow without a copy.
-            const int BlobField = 3;
-            const int LengthDelimited = 2;
-            ArrayBufferWriter<byte> head = new();
-            EtcdModel.Instance.Serialize(head, piece with { Blob = default });
-            head.Write([(byte)((BlobField << 3) | LengthDelimited)]);
-            for (int rest = piece.Blob.Length; rest > 0; rest >>= 7)
-            {
-                head.Write([(byte)((rest & 0x7F) | (rest > 0x7F ? 0x80 : 0))]);
-            }
-
-            context.SetPayloadLength(head.WrittenCount + piece.Blob.Length);
-            IBufferWriter<byte> target = context.GetBufferWriter();
-            target.Write(head.WrittenSpan);
-            target.Write(piece.Blob.Span);
+            WriteSnapshotPiece(piece, context);
         }
         else
         {
@@ -171,6 +145,45 @@ internal static class EtcdMarshaller<T>
         }
 
         context.Complete();
+    }
+
+    /// <summary>Writes a watch response, followed by its <see cref="WatchResponse.EncodedEvents"/>.</summary>
+    private static void WriteWatchResponse(T message, List<byte[]>? events, Grpc.Core.SerializationContext context)
+    {
+        // Set the payload length first, so that gRPC can write to the connection without an intermediate buffer.
+        ArrayBufferWriter<byte> head = _watchHead ??= new();
+        head.ResetWrittenCount();
+        EtcdModel.Instance.Serialize(head, message);
+        int eventBytes = events?.Sum(encoded => encoded.Length) ?? 0;
+        context.SetPayloadLength(head.WrittenCount + eventBytes);
+        IBufferWriter<byte> target = context.GetBufferWriter();
+        target.Write(head.WrittenSpan);
+        if (events is not null)
+        {
+            WriteEvents(target, events, eventBytes);
+        }
+    }
+
+    /// <summary>
+    /// Writes a piece of a snapshot. The tag of the blob's field and its length as a varint are written by hand, so
+    /// that the blob can follow without a copy.
+    /// </summary>
+    private static void WriteSnapshotPiece(SnapshotResponse piece, Grpc.Core.SerializationContext context)
+    {
+        const int BlobField = 3;
+        const int LengthDelimited = 2;
+        ArrayBufferWriter<byte> head = new();
+        EtcdModel.Instance.Serialize(head, piece with { Blob = default });
+        head.Write([(byte)((BlobField << 3) | LengthDelimited)]);
+        for (int rest = piece.Blob.Length; rest > 0; rest >>= 7)
+        {
+            head.Write([(byte)((rest & 0x7F) | (rest > 0x7F ? 0x80 : 0))]);
+        }
+
+        context.SetPayloadLength(head.WrittenCount + piece.Blob.Length);
+        IBufferWriter<byte> target = context.GetBufferWriter();
+        target.Write(head.WrittenSpan);
+        target.Write(piece.Blob.Span);
     }
 
     /// <summary>

@@ -44,7 +44,7 @@ public sealed record KeyValue
     [ProtoMember(6)]
     public long Lease { get; init; }
 
-    /// <summary>Called by the serializer. Clients written in Go can tell an empty value from a missing one.</summary>
+    /// <summary>Omits an empty value, as etcd does. Clients written in Go can tell it from a missing one.</summary>
     public bool ShouldSerializeValue() => !Value.IsEmpty;
 }
 
@@ -109,8 +109,8 @@ public sealed record RangeRequest
     public long MaxCreateRevision { get; init; }
 
     /// <summary>
-    /// Called by the serializer. In etcd, an empty range end means "no upper bound", and a missing range end means
-    /// "only this key".
+    /// Makes the serializer omit an empty range end. etcd would read an empty field as "no upper bound", and only a
+    /// missing one as "only this key".
     /// </summary>
     public bool ShouldSerializeRangeEnd() => !RangeEnd.IsEmpty;
 }
@@ -176,8 +176,8 @@ public sealed record DeleteRangeRequest
     public bool PrevKv { get; init; }
 
     /// <summary>
-    /// Called by the serializer. In etcd, an empty range end means "no upper bound", and a missing range end means
-    /// "only this key".
+    /// Makes the serializer omit an empty range end. etcd would read an empty field as "no upper bound", and only a
+    /// missing one as "only this key".
     /// </summary>
     public bool ShouldSerializeRangeEnd() => !RangeEnd.IsEmpty;
 }

@@ -59,12 +59,13 @@ public sealed record Compare
     public ReadOnlyMemory<byte> RangeEnd { get; init; }
 
     /// <summary>
-    /// Called by the serializer. In etcd, an empty range end means "no upper bound", and a missing range end means
-    /// "only this key".
+    /// Makes the serializer omit an empty range end. etcd would read an empty field as "no upper bound", and only a
+    /// missing one as "only this key".
     /// </summary>
     public bool ShouldSerializeRangeEnd() => !RangeEnd.IsEmpty;
 
-    // The operands are a protobuf oneof. If several operands are sent, etcd keeps only the last one.
+    // Omits an empty value. The operands are a protobuf oneof, of which etcd keeps only the last one that is sent, so
+    // an empty value would replace the real operand.
     public bool ShouldSerializeValue() => !Value.IsEmpty;
 }
 
@@ -115,27 +116,13 @@ public sealed record TxnRequest
     public List<RequestOp>? Failure { get; init; }
 
     /// <summary>
-    /// Counts the comparisons and operations of an encoded request, nested ones included, without decoding them. Like
-    /// the decoder, this method stops at the first malformed bytes.
+    /// Counts the comparisons and operations of an encoded request, nested ones included, without decoding them, so
+    /// that the server can reserve their memory first. Like the decoder, this method stops at the first malformed
+    /// bytes.
     /// </summary>
     internal static int CountParts(ReadOnlySequence<byte> encoded)
     {
         int parts = 0;
-        ProtoReader.State reader = ProtoReader.State.Create(encoded, EtcdModel.Instance);
-        try
-        {
-            Count(ref reader, isOperation: false);
-        }
-        catch (Exception malformed) when (EtcdModel.IsMalformed(malformed))
-        {
-            // The decoder reports it.
-        }
-        finally
-        {
-            reader.Dispose();
-        }
-
-        return parts;
 
         // Reads a TxnRequest, in which each field is one part, or a RequestOp. The two nest in turns.
         void Count(ref ProtoReader.State reader, bool isOperation)
@@ -159,6 +146,22 @@ public sealed record TxnRequest
                 }
             }
         }
+
+        ProtoReader.State reader = ProtoReader.State.Create(encoded, EtcdModel.Instance);
+        try
+        {
+            Count(ref reader, isOperation: false);
+        }
+        catch (Exception malformed) when (EtcdModel.IsMalformed(malformed))
+        {
+            // The decoder reports it.
+        }
+        finally
+        {
+            reader.Dispose();
+        }
+
+        return parts;
     }
 }
 

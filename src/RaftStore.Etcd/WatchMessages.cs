@@ -76,8 +76,8 @@ public sealed record WatchCreateRequest
     public bool Fragment { get; init; }
 
     /// <summary>
-    /// Called by the serializer. In etcd, an empty range end means "no upper bound", and a missing range end means
-    /// "only this key".
+    /// Makes the serializer omit an empty range end. etcd would read an empty field as "no upper bound", and only a
+    /// missing one as "only this key".
     /// </summary>
     public bool ShouldSerializeRangeEnd() => !RangeEnd.IsEmpty;
 }

@@ -329,6 +329,8 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
     private static bool TryRead(ref ReadOnlySpan<byte> source, int depthLeft, out KvResult result)
     {
         result = default;
+
+        // Overflow is the highest status, and QuotaPayload the highest kind of payload.
         if (
             source.Length < HeaderBytes
             || source[0] != Format

@@ -40,6 +40,7 @@ internal sealed class MembershipRepair(IRaftStoreClient client, Keyspace keys, K
                 return table;
             }
 
+            // The store was restored. Merge, and then list the table again, whether or not the merge succeeded.
             if (await TryMergeAsync(seen, table, cancellationToken).ConfigureAwait(false) is { } revision)
             {
                 lock (_gate)

@@ -41,6 +41,8 @@ internal sealed class RaftStoreMembershipTable : IMembershipTable, IDisposable
     )
     {
         await _client.CheckAccessAsync(_table, cancellationToken).ConfigureAwait(false);
+
+        // The gateway list provider of an Orleans client passes false, so only silos repair the table after a restore.
         if (tryInitTableVersion && _repair is null)
         {
             _repair = new MembershipRepair(_client, _table, _silos, _version);

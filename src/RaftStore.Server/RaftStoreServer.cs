@@ -253,6 +253,7 @@ public sealed class RaftStoreServer : IAsyncDisposable
             );
         }
 
+        // The addresses of --listen come first; the rest are those of --metrics-listen.
         ClientUrls = [.. _app.Urls.Take(_settings.Listen.Length).Select(url => new Uri(url))];
         _host.UseBoundUrl(_app.Urls.First());
         await _host.StartAsync();
@@ -268,6 +269,7 @@ public sealed class RaftStoreServer : IAsyncDisposable
         }
     }
 
+    /// <summary>Starts the background jobs, once the node has caught up.</summary>
     private async Task StartJobsAsync()
     {
         NodeQuota quota = Services.GetRequiredService<NodeQuota>();
@@ -279,6 +281,7 @@ public sealed class RaftStoreServer : IAsyncDisposable
         Supervisor.Start(Job.IssuerRefresh, () => issuers.RunAsync(Stopping));
     }
 
+    /// <summary>Waits until the server begins to stop, and then shuts it down.</summary>
     private async Task RunAsync()
     {
         // The continuation must not run inline: a fatal error cancels the token on one of the node's threads, and the

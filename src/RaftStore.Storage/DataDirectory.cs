@@ -50,6 +50,11 @@ public sealed record NodeIdentity(
 /// A node's data directory, locked while this object exists. The directory holds <c>identity.json</c>, <c>LOCK</c>,
 /// <c>wal/</c> and <c>snapshots/</c>, and has mode 0700.
 /// </summary>
+/// <remarks>
+/// Replacing or erasing the contents takes several steps, so each leaves a marker from which <see cref="Open"/>
+/// finishes it after a crash. A running node uses the directory through a guard (<see cref="Guard"/>), which notices
+/// files that vanish and writes them again.
+/// </remarks>
 public sealed class DataDirectory : IDisposable
 {
     /// <summary>The name of the file that <see cref="MarkAsOlderCopy"/> creates.</summary>
@@ -208,6 +213,8 @@ public sealed class DataDirectory : IDisposable
                 || name == DirectoryReplacement.TemporaryName
             )
             .Select(name => DurableFiles.Combine(Path, name));
+
+        // Remember the guard's last repair, to notice one that happens during the listing.
         FileLoss? repaired = _guard?.LastRepaired;
         HashSet<DataKeyId> found = [];
         foreach (string root in archives.Prepend(Path))
@@ -228,7 +235,8 @@ public sealed class DataDirectory : IDisposable
             throw new StorageIoException("list", Path, offsetBytes: -1, Errno.NoEntry, "files have vanished meanwhile");
         }
 
-        // The log syncs its own directory after it has deleted a segment.
+        // Make the deletion of old snapshots durable, or their keys could reappear. The log syncs its own directory
+        // after it has deleted a segment.
         _files.SyncDirectory(SnapshotPath);
         return [.. found.Where(key => key != Keys.Current).OrderBy(key => key.Value)];
     }
@@ -452,6 +460,7 @@ public sealed class DataDirectory : IDisposable
             files.Delete(DurableFiles.Combine(path, name));
         }
 
+        // The marker goes last, once all other deletions are durable.
         files.SyncDirectory(path);
         files.Delete(DurableFiles.Combine(path, ErasingName));
         files.SyncDirectory(path);

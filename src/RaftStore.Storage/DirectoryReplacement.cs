@@ -80,8 +80,8 @@ internal static class DirectoryReplacement
     internal static string ArchivePath(string path, ClusterId replacement) =>
         DurableFiles.Combine(path, ArchivePrefix + replacement);
 
-    // A marker describes the old state, so it is archived first. The marker may already be gone if this replacement is
-    // being resumed.
+    // A marker is a file that says that the data must not be used. It describes the old data, so it is archived first.
+    // The marker may already be gone if this replacement is being resumed.
     private static void ArchiveMarker(IFileSystem files, string path, string archive, string name)
     {
         string marker = DurableFiles.Combine(path, name);

@@ -43,7 +43,7 @@ internal static class IdentityFile
             [.. members.Voters.Select(ToRecord)]
         );
 
-        // Only a node that joined an existing cluster has an instance.
+        // Only a node that joined an existing cluster has an instance number, and needs the optional fields.
         if (identity.Instance != 0)
         {
             record = record with
@@ -57,7 +57,7 @@ internal static class IdentityFile
 
         // Cut off the closing "\n}" of the JSON object, so that the checksum can be appended as the last property.
         byte[] covered = JsonSerializer.SerializeToUtf8Bytes(record, IdentityJson.Default.IdentityRecord)[..^2];
-        return [.. covered, .. ChecksumOf(covered)];
+        return [.. covered, .. EncodeEnd(covered)];
     }
 
     /// <summary>Decodes the file.</summary>
@@ -91,7 +91,7 @@ internal static class IdentityFile
     private static void CheckChecksum(string path, ReadOnlySpan<byte> content)
     {
         int tail = ChecksumStart.Length + ChecksumDigits + ChecksumEnd.Length;
-        if (content.Length > tail && content[^tail..].SequenceEqual(ChecksumOf(content[..^tail])))
+        if (content.Length > tail && content[^tail..].SequenceEqual(EncodeEnd(content[..^tail])))
         {
             return;
         }
@@ -104,7 +104,7 @@ internal static class IdentityFile
     }
 
     /// <summary>Builds the end of the file: a comma, the checksum property and the closing brace.</summary>
-    private static byte[] ChecksumOf(ReadOnlySpan<byte> covered) =>
+    private static byte[] EncodeEnd(ReadOnlySpan<byte> covered) =>
         Encoding.ASCII.GetBytes(
             ChecksumStart + Crc32C.Compute(covered).ToString("x8", CultureInfo.InvariantCulture) + ChecksumEnd
         );

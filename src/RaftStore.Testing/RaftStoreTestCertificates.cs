@@ -139,6 +139,9 @@ public sealed class RaftStoreTestCertificates : IDisposable
 
     private static DateTimeOffset InDays(int days) => DateTimeOffset.UtcNow.AddDays(days);
 
+    private static void WritePem(string path, (string Certificate, string Key) pair) =>
+        File.WriteAllText(path, pair.Certificate + pair.Key);
+
     private static X509Extension HostNames(params string[] hosts)
     {
         SubjectAlternativeNameBuilder names = new();
@@ -176,11 +179,8 @@ public sealed class RaftStoreTestCertificates : IDisposable
         }
 
         File.WriteAllText(CaFile, _authority.ExportCertificatePem() + "\n");
-        Write(NodeFile, Issue("node"));
-        Write(ClientFile, Issue("test-client"));
-
-        static void Write(string path, (string Certificate, string Key) pair) =>
-            File.WriteAllText(path, pair.Certificate + pair.Key);
+        WritePem(NodeFile, Issue("node"));
+        WritePem(ClientFile, Issue("test-client"));
     }
 
     private (string Certificate, string Key) Sign(

@@ -40,7 +40,10 @@ public sealed class RaftStoreTestCluster : IAsyncDisposable
     ];
 
     private readonly Lock _gate = new();
+
+    /// <summary>Held while nodes start or stop; see <see cref="InTurnAsync"/>.</summary>
     private readonly SemaphoreSlim _turn = new(1);
+
     private readonly CancellationTokenSource _disposed = new();
     private readonly List<ReservedPort> _ports = [];
     private readonly List<RaftStoreClient> _clients = []; // under _gate
@@ -115,19 +118,19 @@ public sealed class RaftStoreTestCluster : IAsyncDisposable
         RaftStoreTestCluster cluster = new(options);
         try
         {
-            Dictionary<string, string> members = Enumerable
+            Dictionary<string, string> peerAddresses = Enumerable
                 .Range(1, options.NodeCount)
                 .ToDictionary(i => $"n{i}", _ => cluster.ReservePort().ToString());
             cluster.Nodes =
             [
-                .. members.Keys.Select(
+                .. peerAddresses.Keys.Select(
                     (name, i) =>
                         new RaftStoreTestNode(
                             cluster,
                             name,
                             options.Zones.Count == 0 ? null : options.Zones[i % options.Zones.Count],
                             cluster.ReservePort(),
-                            members,
+                            peerAddresses,
                             options
                         )
                 ),
@@ -135,18 +138,7 @@ public sealed class RaftStoreTestCluster : IAsyncDisposable
             await Task.WhenAll(cluster.Nodes.Select(node => node.StartAsync(cancellationToken))).ConfigureAwait(false);
             await Task.WhenAll(cluster.Nodes.Select(node => node.WaitUntilReadyAsync(cancellationToken)))
                 .ConfigureAwait(false);
-            await WithinDeadlineAsync(
-                    "The nodes did not publish their zones",
-                    async deadline =>
-                    {
-                        while (options.Zones.Count > 0 && !cluster.Nodes.All(node => node.KnowsAllZones))
-                        {
-                            await Task.Delay(PollInterval, deadline).ConfigureAwait(false);
-                        }
-                    },
-                    cancellationToken
-                )
-                .ConfigureAwait(false);
+            await cluster.WaitForZonesAsync(options, cancellationToken).ConfigureAwait(false);
             if (options.UseAuthentication)
             {
                 await cluster.EnableAuthenticationAsync(cancellationToken).ConfigureAwait(false);
@@ -171,12 +163,12 @@ public sealed class RaftStoreTestCluster : IAsyncDisposable
     public RaftStoreClient CreateClient(Action<RaftStoreClientOptions>? configure = null)
     {
         RaftStoreClientOptions options = RaftStoreClientOptions.Parse(AnonymousConnectionString);
-        string? certificate = options.CertificateFile;
+        string? defaultCertificate = options.CertificateFile;
         configure?.Invoke(options);
         if (
             _hasUsers
             && options is { User: null, Token: null, TokenFile: null, CredentialProvider: null }
-            && options.CertificateFile == certificate
+            && options.CertificateFile == defaultCertificate
         )
         {
             options.User = Root;
@@ -355,7 +347,7 @@ public sealed class RaftStoreTestCluster : IAsyncDisposable
         {
             await wait(deadline.Token).ConfigureAwait(false);
 
-            // The wait may end on a thread that a node needs, and the test may block.
+            // The wait may end on a thread that a node needs, and the test may block it. So switch to another thread.
             await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
@@ -393,12 +385,23 @@ public sealed class RaftStoreTestCluster : IAsyncDisposable
                 node.Drop([.. Nodes.Where(peer => peer != node && AreApart(node, peer)).Select(peer => peer.Name)]);
             }
         }
-
-        bool AreApart(RaftStoreTestNode a, RaftStoreTestNode b) =>
-            a.IsFrozen || b.IsFrozen || _partitions.Exists(side => side.Contains(a) != side.Contains(b));
     }
 
     internal void ThrowIfDisposed() => ObjectDisposedException.ThrowIf(_disposed.IsCancellationRequested, this);
+
+    /// <summary>Waits until every node knows the zones of all members, if the nodes have zones.</summary>
+    private Task WaitForZonesAsync(RaftStoreTestClusterOptions options, CancellationToken cancellationToken) =>
+        WithinDeadlineAsync(
+            "The nodes did not publish their zones",
+            async deadline =>
+            {
+                while (options.Zones.Count > 0 && !Nodes.All(node => node.KnowsAllZones))
+                {
+                    await Task.Delay(PollInterval, deadline).ConfigureAwait(false);
+                }
+            },
+            cancellationToken
+        );
 
     private async Task EnableAuthenticationAsync(CancellationToken cancellationToken)
     {
@@ -416,6 +419,9 @@ public sealed class RaftStoreTestCluster : IAsyncDisposable
             await root.Auth.SwitchAsync(isOn: true, cancellationToken).ConfigureAwait(false);
         }
     }
+
+    private bool AreApart(RaftStoreTestNode a, RaftStoreTestNode b) =>
+        a.IsFrozen || b.IsFrozen || _partitions.Exists(side => side.Contains(a) != side.Contains(b));
 
     private IPEndPoint ReservePort()
     {

@@ -13,6 +13,10 @@ namespace RaftStore.Testing;
 /// One node of a <see cref="RaftStoreTestCluster"/>. A node keeps its address and its data across restarts.
 /// Thread-safe.
 /// </summary>
+/// <remarks>
+/// The server listens on any free port. Clients reach it through a relay at the node's fixed address, so that a test
+/// can hold back or close their connections.
+/// </remarks>
 public sealed class RaftStoreTestNode
 {
     /// <summary>How long to wait for a node to confirm its leadership before trying the other nodes.</summary>
@@ -174,6 +178,7 @@ public sealed class RaftStoreTestNode
 
         if (isGraceful)
         {
+            // A frozen node could neither transfer leadership nor finish its requests.
             Resume();
         }
         else
@@ -186,6 +191,8 @@ public sealed class RaftStoreTestNode
         _instance = null;
         await instance.Server.DisposeAsync().ConfigureAwait(false);
         instance.Relay.Dispose();
+
+        // The link outlives the server, and a restarted node must not be frozen.
         Resume();
     }
 
@@ -217,12 +224,13 @@ public sealed class RaftStoreTestNode
             return false;
         }
 
+        bool Leads() => IsRunning && !IsFrozen && replica.Status is { } status && status.Leader == status.Id;
+
+        // Check again after the wait, because the node may have been deposed, killed or frozen meanwhile.
         return Leads()
             && await replica.ConfirmReadAsync(host.Clock.NowMs + ConfirmTimeoutMs).ConfigureAwait(false)
                 == RefusalReason.None
             && Leads();
-
-        bool Leads() => IsRunning && !IsFrozen && replica.Status is { } status && status.Leader == status.Id;
     }
 
     /// <summary>

@@ -18,6 +18,8 @@ internal sealed class HistoryCheck
     private readonly List<string> _givenUp = [];
     private readonly RangeChecker _ranges;
     private long _steps;
+
+    /// <summary>How many writes with an unknown outcome the searches could leave out.</summary>
     private int _pruned;
 
     public HistoryCheck(IReadOnlyList<Operation> history, CheckOptions options)
@@ -126,6 +128,10 @@ internal sealed class HistoryCheck
         }
     }
 
+    /// <summary>
+    /// No two operations may create the same revision. A range deletion appears under each of its keys, but is one
+    /// operation. A witness is the operation whose response showed the revision.
+    /// </summary>
     private void CheckThatRevisionsAreUnique()
     {
         Dictionary<long, (Operation Source, Operation Witness)> made = [];
@@ -153,6 +159,7 @@ internal sealed class HistoryCheck
         }
     }
 
+    /// <summary>Checks one key. The search runs only if no violation was found without it.</summary>
     private void Check(KeyObservations facts)
     {
         if (facts.Contradiction is { } contradiction)
@@ -199,6 +206,7 @@ internal sealed class HistoryCheck
             return;
         }
 
+        // The range reads of a settled key were compared directly, so they are not among its events yet.
         Violation violation = new Shrinker(facts.Key, _options).Shrink([
             .. facts.Events,
             .. facts.IsSettled ? _ranges.ReadsOf(facts.Key) : [],

@@ -44,6 +44,7 @@ internal sealed class Shrinker(string key, CheckOptions options)
     private KeyEvent[] RunStep(KeyEvent[] events, Func<KeyEvent[], KeyEvent[]> step) =>
         options.ShrinkTimeout > TimeSpan.Zero ? step(events) : events;
 
+    /// <summary>Finds the shortest beginning of the history that still fails.</summary>
     private KeyEvent[] CutEnd(KeyEvent[] byEnd)
     {
         int low = 0;
@@ -73,6 +74,7 @@ internal sealed class Shrinker(string key, CheckOptions options)
                 .OfType<KeyEvent>(),
         ];
 
+    /// <summary>Finds the shortest end of the history that still fails.</summary>
     private KeyEvent[] CutStart(KeyEvent[] byEnd)
     {
         int low = 0;
@@ -125,7 +127,10 @@ internal sealed class Shrinker(string key, CheckOptions options)
         for (int size = Math.Max(1, kept.Length / 2); ; size = Math.Max(1, size / 2))
         {
             bool changed = false;
-            for (int from = 0; from < kept.Length; )
+
+            // After a removal, the next group has moved up to the same position.
+            int from = 0;
+            while (from < kept.Length)
             {
                 if (IsTimeUp)
                 {
@@ -159,6 +164,9 @@ internal sealed class Shrinker(string key, CheckOptions options)
         return all.Where(entry => !sources.Contains(entry.Source));
     }
 
+    /// <summary>
+    /// True if the kept events are certainly not linearizable, when the others have an unknown outcome.
+    /// </summary>
     private bool FailsCheck(IReadOnlyCollection<KeyEvent> kept, IEnumerable<KeyEvent> others) =>
         FailsCheck(kept, others, out _, out _);
 
@@ -187,6 +195,7 @@ internal sealed class Shrinker(string key, CheckOptions options)
             return true;
         }
 
+        // With shrinking off, the time is always up, but the search must still finish to explain the violation.
         search = new LinearizationSearch(
             problem,
             new SearchLimits(options.MaxShrinkSteps, options.MaxMemoryBytes, () =>
@@ -210,6 +219,9 @@ internal sealed class Shrinker(string key, CheckOptions options)
 
         // The check is known to fail. It runs again to get the explanation.
         FailsCheck(kept, Removed(all, kept), out string? reason, out LinearizationSearch? search);
+
+        // The piece has the kept operations, and those that reported their floors. It leaves out the writes that UpTo
+        // has weakened, because they count as removed.
         Operation[] piece =
         [
             .. kept.Where(entry => entry.IsCertain || entry.Source.Outcome == OperationOutcome.Unknown)

@@ -112,6 +112,7 @@ internal static class CommandRunner
         }
         catch (OutputException e) when (e.IsBrokenPipe)
         {
+            // The reader has seen enough, as in "kvctl list | head".
             return ExitCode.Ok;
         }
         catch (OutputException e)
@@ -124,6 +125,8 @@ internal static class CommandRunner
     private static async Task<int> ParseAndRunAsync(string[] args, CommandIo io, CancellationToken cancellationToken)
     {
         KvctlRootCommand root = CreateRoot(io);
+
+        // This is how a shell's completion script asks for suggestions.
         if (args is [CompletionCommand.Directive, var typed])
         {
             CompletionCommand.Suggest(root, typed, io);
@@ -156,6 +159,7 @@ internal static class CommandRunner
             return ExitCode.Ok;
         }
 
+        // kvctl edit handles signals itself, because a Ctrl-C in the editor is meant for the editor.
         bool handlesSignals = parsed.CommandResult.Command.Name == "edit";
         using var output = new StreamWriter(io.Output, new UTF8Encoding(false), leaveOpen: true);
         return await parsed.InvokeAsync(

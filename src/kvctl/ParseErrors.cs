@@ -3,6 +3,11 @@ using System.CommandLine.Parsing;
 namespace RaftStore.Kvctl;
 
 /// <summary>Describes a parse error in one line, and suggests a correction.</summary>
+/// <remarks>
+/// The parser takes an unknown option for an argument wherever it can. So <see cref="Of"/> first looks for such
+/// options, even if parsing succeeded. Then it explains words that matched nothing, and last the parser's own errors.
+/// Many hints are for users who type what etcdctl or Consul would accept.
+/// </remarks>
 internal static class ParseErrors
 {
     /// <summary>
@@ -81,7 +86,8 @@ internal static class ParseErrors
         }
 
         ParseError error = parsed.Errors[0];
-        bool isCommandMissing = error.SymbolResult is null or CommandResult && command.Subcommands.Count > 0;
+        bool isAboutCommand = error.SymbolResult is null or CommandResult;
+        bool isCommandMissing = isAboutCommand && command.Subcommands.Count > 0;
         if (!isCommandMissing)
         {
             return Describe(error);
@@ -100,6 +106,7 @@ internal static class ParseErrors
             return $"get reads one key; {list}";
         }
 
+        // The option exists, so the parser must have taken it as the value of the option before it.
         if (OptionsOf(command).Contains(option))
         {
             return $"the option before {option} needs a value{PrefixBeforeOptionHint(parsed, option)}";
@@ -251,7 +258,7 @@ internal static class ParseErrors
 
     /// <summary>
     /// Finds a mistyped option such as <c>--prve</c>, which the parser would accept as a value. Arguments after
-    /// <c>--</c> are not checked.
+    /// <c>--</c> are not checked. A word with one dash counts only for <c>txn</c> and <c>list</c>.
     /// </summary>
     private static string? MistypedOption(ParseResult parsed) =>
         parsed

@@ -18,6 +18,11 @@ namespace RaftStore.Daemon;
 /// The <c>raftstore</c> program. The program runs one <see cref="RaftStoreServer"/> and handles the process-level
 /// concerns: flags, signals, tuning and exit codes.
 /// </summary>
+/// <remarks>
+/// The process ends in one of two ways. Normally the server shuts down or fails to start, and <see cref="Main"/>
+/// returns. After a fatal error, a lack of memory or a second signal, <see cref="ExitNow"/> ends it without any
+/// cleanup. In both cases, the last line of output explains a failure.
+/// </remarks>
 internal static partial class Program
 {
     /// <summary>How long a dying process waits for its last line to be written.</summary>
@@ -30,7 +35,11 @@ internal static partial class Program
     private const int SecondSignalExitCode = 128 + 15;
 
     private static bool _logsJson;
+
+    /// <summary>Set while <see cref="ExitIfOutOfMemory"/> handles an exception, so that it does not recurse.</summary>
     private static bool _isOutOfMemory;
+
+    /// <summary>The running server's supervisor, to which uncaught exceptions are reported; null until then.</summary>
     private static volatile Supervisor? _supervisor;
 
     private static string? NotifySocket => Environment.GetEnvironmentVariable("NOTIFY_SOCKET");
@@ -39,7 +48,8 @@ internal static partial class Program
     private static async Task<int> Main(string[] args)
     {
         // The runtime's own report of an unhandled exception needs memory, and a process that had none left has hung in
-        // it. The first handler is called without any allocation, but not for every thread.
+        // it. So report it ourselves. The first handler is called without any allocation, but not for every thread; the
+        // second covers the rest.
         ExceptionHandling.SetUnhandledExceptionHandler(ContainUnhandled);
         AppDomain.CurrentDomain.UnhandledException += (_, unhandled) =>
             ExitNow((Exception)unhandled.ExceptionObject, isUnhandled: true);

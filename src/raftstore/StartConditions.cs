@@ -30,6 +30,7 @@ internal static class StartConditions
     /// </summary>
     private static string? FindMissingVolume(string dataPath, string fstab)
     {
+        // If the node's identity file is there, so is its volume.
         if (!OperatingSystem.IsLinux() || File.Exists(Path.Combine(dataPath, DataDirectory.IdentityName)))
         {
             return null;

@@ -47,6 +47,8 @@ internal sealed class BoltReader
     private readonly long _pageCount;
     private readonly (long Page, long At) _root;
     private readonly byte[]?[] _buffers = new byte[MaxDepth][];
+
+    // The previous key of this visit, to check that the keys descend. Its length is 0 before the first key.
     private byte[] _lastKey = new byte[32];
     private int _lastKeyBytes;
 
@@ -94,6 +96,9 @@ internal sealed class BoltReader
         long at = 0;
         _pagesLeft = _pageCount;
         _lastKeyBytes = 0;
+
+        // The root tree maps each bucket's name to its header. Find the header first, and then visit the bucket's own
+        // tree.
         VisitPage(_root.Page, _root.At, depth: 0, holdsBuckets: true, (key, value) =>
         {
             if (key.SequenceEqual(name))
@@ -224,6 +229,8 @@ internal sealed class BoltReader
             long keyAt = element + UInt32At(node, element + LeafOffsetAt);
             long keyBytes = UInt32At(node, element + LeafKeyLengthAt);
             long valueBytes = UInt32At(node, element + LeafValueLengthAt);
+
+            // An element starts with its flags: 1 for a bucket, and 0 for a plain value.
             if (
                 UInt32At(node, element) != (holdsBuckets ? 1 : 0)
                 || keyBytes == 0

@@ -67,7 +67,7 @@ public static class EtcdAuthBuckets
         return warnings;
     }
 
-    /// <summary>Writes the three buckets, a record in each step.</summary>
+    /// <summary>Writes the three buckets. Yields after each record, so that the caller may pause.</summary>
     internal static IEnumerable<object?> Write(BoltWriter bolt, AuthView auth)
     {
         bolt.Add("authEnabled"u8, [auth.IsEnabled ? (byte)1 : (byte)0]);
@@ -125,6 +125,7 @@ public static class EtcdAuthBuckets
     /// <summary>Reads the three buckets, and adds a warning for each kind of difference from etcd.</summary>
     internal static void Read(BoltReader bolt, StateImporter state, List<string> warnings)
     {
+        // The roles that lose a permission, because its range is empty or its type is unknown.
         List<AuthRecord> narrowed = [];
         bolt.VisitBackwards("authRoles", (key, value) => ReadRole(key, value, state, narrowed));
         bolt.VisitBackwards("authUsers", (key, value) => ReadUser(key, value, state));

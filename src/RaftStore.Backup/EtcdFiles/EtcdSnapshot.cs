@@ -86,6 +86,8 @@ public sealed record EtcdSnapshot(
         if (skipsHash || EmbeddedSnapshot.HashMatches(file, progress))
         {
             EtcdSnapshot read = ReadBuckets(bolt, annex, path, checksOnly);
+
+            // Warn if an annex begins after the database, but could not be opened.
             return annex is null && HasMagic(file, bolt.EndBytes, SnapshotFormat.HeaderMagic)
                 ? read with
                 {

@@ -49,6 +49,8 @@ public static class EtcdSnapshotWriter
     )
     {
         using IncrementalHash hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+
+        // Two buffers take turns, so that one can be filled while the other is still being hashed.
         ArrayBufferWriter<byte> piece = new();
         ArrayBufferWriter<byte> spare = new();
         using IEnumerator<object?> steps = Write(captured, cluster, bytes => piece.Write(bytes)).GetEnumerator();

@@ -72,6 +72,8 @@ public sealed class AuthClient
     {
         ApiRequest call = Change(HttpMethod.Put, "users", name)
             .WithJson(new(password, roles), ApiJson.Default.PutUserRequest);
+
+        // A repeated creation would fail, because it would find the user that the first attempt created.
         return WriteAsync(
             call with
             {

@@ -8,7 +8,17 @@ namespace RaftStore.Client;
 /// before the cluster knows it. But if the host's configuration changes to another account, the client switches at
 /// once. A refusal may come too late, because a write whose outcome is unknown cannot change its account.
 /// </summary>
-/// <remarks>Thread-safe.</remarks>
+/// <remarks>
+/// <para>
+/// There are two ways to get new credentials. With a credential provider, <see cref="GetAsync"/> calls the provider
+/// again when it is told of a refusal. Without one, <see cref="TryRenew"/> reads the files or the configuration again,
+/// and <see cref="GetAsync"/> only returns the result.
+/// </para>
+/// <para>
+/// Thread-safe. Each version of the credentials is a task of its own. A call keeps the task that it used, so comparing
+/// tasks shows whether the credentials have changed since.
+/// </para>
+/// </remarks>
 internal sealed class CredentialSource(ClientContext context)
 {
     private readonly object _gate = new();
@@ -17,6 +27,7 @@ internal sealed class CredentialSource(ClientContext context)
         ? Task.FromResult(context.Options.ReadCredentials())
         : null;
 
+    // Whether a node has ever accepted credentials of this client.
     private volatile bool _wereAccepted;
     private volatile bool _areRefused;
     private TimeSpan _readAt = TimeSpan.MinValue;
@@ -32,6 +43,7 @@ internal sealed class CredentialSource(ClientContext context)
     /// </summary>
     public bool AwaitsRenewal => _areRefused;
 
+    /// <summary>True if at least one source can give new credentials.</summary>
     private bool CanRenew =>
         _options
             is not {
@@ -114,7 +126,8 @@ internal sealed class CredentialSource(ClientContext context)
                 }
                 else if (hasNewFiles)
                 {
-                    // Calls compare the tasks, and Task.FromResult would return a cached one for null.
+                    // Only the TLS files are new, but the call needs a new task to be retried. Task.FromResult would
+                    // return a cached one for null.
                     TaskCompletionSource<RaftStoreCredentials?> renewed = new();
                     renewed.SetResult(old);
                     _current = renewed.Task;
@@ -133,6 +146,7 @@ internal sealed class CredentialSource(ClientContext context)
             return;
         }
 
+        // The node has accepted the new credentials, so the old ones are no longer needed.
         if (_fallback is not null && call.Credentials == _current && response.IsConclusive)
         {
             _fallback = null;

@@ -118,6 +118,7 @@ internal sealed class ElectionClient(IRaftStoreClient client) : IElectionClient
 
         public Task ProclaimAsync(ByteSequence value, CancellationToken cancellationToken = default)
         {
+            // The value is in two keys: the leader's key in the lock's queue, and the key NAME.
             string claimKey = string.Create(CultureInfo.InvariantCulture, $"{Fence.Lock}/{Lease:x}");
             return client
                 .Txn()

@@ -6,8 +6,15 @@ namespace RaftStore.Client;
 /// tracks the lease's expiry with its own clock. Before activation, only the server can declare the lease expired.
 /// </summary>
 /// <remarks>
+/// <para>
+/// A lease starts out inactive, becomes active when it is handed out, and ends once. A timer renews it until it ends.
+/// It can end in three ways, and each cancels <see cref="Lost"/>. <see cref="Lose"/> reports that it has expired or was
+/// revoked. <see cref="DisposeAsync"/> revokes it. <see cref="Abandon"/> leaves it to expire.
+/// </para>
+/// <para>
 /// Thread-safe. The client starts counting the TTL when it sends a renewal, so its count never starts later than the
 /// server's.
+/// </para>
 /// </remarks>
 internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
 {
@@ -31,6 +38,7 @@ internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
     /// </summary>
     private static readonly TimeSpan FailoverTime = TimeSpan.FromSeconds(3);
 
+    // The bounds of the time between two renewals.
     private static readonly TimeSpan MinInterval = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan MaxInterval = TimeSpan.FromHours(1);
 
@@ -45,6 +53,8 @@ internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
     private readonly CancellationTokenSource _lost = new();
     private readonly Lazy<Task> _release;
     private readonly ITimer _timer;
+
+    /// <summary>When the last successful renewal, or the request that created the lease, was sent.</summary>
     private TimeSpan _renewedAt;
     private bool _isActive;
     private bool _isRenewing;
@@ -121,6 +131,7 @@ internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
                 _isActive = !_hasEnded && _context.Now - _renewedAt <= _ttl / 2;
                 if (_isActive || _hasEnded)
                 {
+                    // Set the timer again, because an active lease may be due for renewal sooner.
                     Schedule(TimeSpan.Zero);
                     return _isActive;
                 }
@@ -181,6 +192,8 @@ internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
         _keeper.Remove(this);
     }
 
+    /// <summary>Marks the lease as ended, and stops its renewals.</summary>
+    /// <returns>False if the lease had already ended.</returns>
     private bool TryEnd(out bool wasActive)
     {
         lock (_gate)
@@ -235,25 +248,27 @@ internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
         }
     }
 
-    /// <summary>
-    /// Sets the timer. A lease is renewed three times per TTL. An active lease with a short TTL is renewed more often,
-    /// so that it has enough time left to survive an election.
-    /// </summary>
+    /// <summary>Sets the timer for the next renewal. A running renewal sets the timer itself when it is done.</summary>
+    /// <param name="atLeast">The shortest delay, even if the renewal is overdue.</param>
     private void Schedule(TimeSpan atLeast)
     {
         lock (_gate)
         {
-            TimeSpan interval = ClientContext.Min(
-                _ttl / RenewalsPerTtl,
-                _isActive ? ClientContext.Max(_ttl - FailoverTime, MinInterval) : MaxInterval
-            );
-            if (!_hasEnded && !_isRenewing)
+            if (_hasEnded || _isRenewing)
             {
-                _timer.Change(
-                    ClientContext.Max(_renewedAt + ClientContext.Min(interval, MaxInterval) - _context.Now, atLeast),
-                    Timeout.InfiniteTimeSpan
-                );
+                return;
             }
+
+            TimeSpan interval = ClientContext.Min(_ttl / RenewalsPerTtl, MaxInterval);
+            if (_isActive)
+            {
+                // Renew a short TTL more often, so that the lease always has enough time left to survive a failover.
+                TimeSpan failoverInterval = ClientContext.Max(_ttl - FailoverTime, MinInterval);
+                interval = ClientContext.Min(interval, failoverInterval);
+            }
+
+            TimeSpan dueIn = _renewedAt + interval - _context.Now;
+            _timer.Change(ClientContext.Max(dueIn, atLeast), Timeout.InfiniteTimeSpan);
         }
     }
 
@@ -313,6 +328,7 @@ internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
             // expiry yet.
             if (Remaining > TimeSpan.Zero)
             {
+                // An activation's renewal may overlap the timer's, so the older one may finish last.
                 _renewedAt = ClientContext.Max(_renewedAt, sentAt);
                 _lastError = null;
                 return;

@@ -39,7 +39,7 @@ internal sealed class LeaseClient(RequestRunner runner, LeaseKeeper keeper, Fenc
         ApiRequest request = GrantRequest(ttl, id: null);
         HeldLease lease = (
             await keeper
-                .CreateAsync(request, ttl, response => (Read(response).Id, 0), cancellationToken)
+                .CreateAsync(request, ttl, response => (Read(response).Id, Token: 0), cancellationToken)
                 .ConfigureAwait(false)
         ).Lease!;
         try

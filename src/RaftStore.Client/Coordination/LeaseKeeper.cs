@@ -49,6 +49,8 @@ internal sealed class LeaseKeeper(ClientContext context, RequestRunner runner)
     )
     {
         runner.ThrowIfInterrupted(caller);
+
+        // Mark the request as cleanup, so that disposal of the client waits for it instead of cancelling it.
         Task<(HeldLease? Lease, long Token)> creating = RequestAsync(request with { IsCleanup = true }, ttl, read);
         Track(creating);
         try
@@ -162,13 +164,19 @@ internal sealed class LeaseKeeper(ClientContext context, RequestRunner runner)
     {
         lock (_leases)
         {
-            if (!_isClosed && _leases.Add(lease) && !_hasThread)
+            if (_isClosed)
+            {
+                return false;
+            }
+
+            _leases.Add(lease);
+            if (!_hasThread)
             {
                 _hasThread = true;
                 ClientRuntime.StartLoop("raftstore-leases", ReportExpired);
             }
 
-            return !_isClosed;
+            return true;
         }
     }
 

@@ -29,8 +29,12 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
 
         ArgumentOutOfRangeException.ThrowIfLessThan(wait, TimeSpan.Zero);
 
+        TimeSpan startedAt = context.Now;
+        TimeSpan Left() => wait - (context.Now - startedAt);
+
+        // After an error, the same request is sent again, so that the server returns the claim if it has created one.
         ApiRequest? request = null;
-        for (TimeSpan startedAt = context.Now; ; await runner.PauseAsync(cancellationToken).ConfigureAwait(false))
+        while (true)
         {
             request ??= ClaimRequest(name, wait, options);
             try
@@ -54,14 +58,14 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
                     return null;
                 }
 
-                // Either the waiter's lease expired during an outage, or the lock's queue is full.
+                // Try again: either the waiter's lease expired during an outage, or the lock's queue is full.
             }
             catch (RaftStoreException e) when (ShouldRetry(e) && Left() > TimeSpan.Zero)
             {
                 ClientLog.BackgroundFailed(context.Log, "lock", e);
             }
 
-            TimeSpan Left() => wait - (context.Now - startedAt);
+            await runner.PauseAsync(cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -76,9 +80,13 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
         string unique = $"{ClientRuntime.HostAndProcess}:{ClientRuntime.UniqueHex(digits: 16)}";
         string owner =
             options.Owner is { } label && label != ClientRuntime.HostAndProcess ? $"{label} ({unique})" : unique;
+
+        // A detached request gets its response at once. The server only checks whether the wait is above zero: if so,
+        // the claim joins the queue of a held lock. So any positive duration will do.
+        string serverWait = wait > TimeSpan.Zero ? "1s" : "0s";
         AcquireLockRequest body = new(
             ApiDuration.Format(options.Ttl),
-            wait > TimeSpan.Zero ? "1s" : "0s",
+            serverWait,
             owner,
             Detached: true,
             options.Value?.ToArray()
@@ -109,8 +117,9 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
     }
 
     /// <summary>
-    /// True if the client should ask for a claim again after this error. The later wait for the lock retries every
-    /// transient error.
+    /// True if the client should ask for a claim again after this error. A caller that has set
+    /// <see cref="RaftStoreClientOptions.UnreachableRounds"/> wants to fail early if no node can be reached, and a
+    /// retry here would defeat that. Once the claim exists, the wait for the lock retries every transient error.
     /// </summary>
     private bool ShouldRetry(RaftStoreException error) =>
         error.IsTransient
@@ -149,6 +158,7 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
 
         if (held is null)
         {
+            // Cancellation and disposal end the wait like a timeout, but they must throw.
             runner.ThrowIfInterrupted(caller);
         }
 
@@ -174,7 +184,8 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
             $"{Target(name)}?lease={claim.Id}&wait={ApiDuration.Format(PollTime)}"
         );
         ApiRequest request = ApiRequest.Get(target, "lock-wait") with { Wait = PollTime };
-        for (bool hasFailed = false; ; )
+        bool hasFailed = false;
+        while (true)
         {
             try
             {

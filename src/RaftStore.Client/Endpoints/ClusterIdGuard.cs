@@ -5,7 +5,12 @@ namespace RaftStore.Client;
 /// request that carries another cluster's id. If no id is configured, the client first asks every endpoint for its
 /// cluster id, because the endpoints may belong to different clusters.
 /// </summary>
-/// <remarks>Thread-safe.</remarks>
+/// <remarks>
+/// Thread-safe. One round of asking is a comparison (<see cref="CompareAsync"/>). It fails if the endpoints name
+/// different clusters, unless one was restored from the other. An endpoint that gives no cluster id is silent. If at
+/// least half are silent, they may be the cluster that the user meant, so the client also checks them against the
+/// responding cluster's member list.
+/// </remarks>
 internal sealed class ClusterIdGuard(
     ClientContext context,
     HttpTransport transport,
@@ -173,6 +178,7 @@ internal sealed class ClusterIdGuard(
     /// </summary>
     private bool TryFollowRestore(IEnumerable<ApiResponse> responses)
     {
+        // A restore raises the revision, so the lowest revision belongs to the source.
         ApiResponse[] oldestFirst = [.. responses.OrderBy(response => response.RevisionOrZero)];
         string? source = oldestFirst[0].ClusterId;
         if (
@@ -234,6 +240,8 @@ internal sealed class ClusterIdGuard(
                 return ClusterIdVerdict.All;
             }
 
+            // Compare again later, when more addresses are known. Without a leader that may take long, so reads go
+            // ahead meanwhile.
             return string.IsNullOrEmpty(cluster.Leader) ? ClusterIdVerdict.Reads : ClusterIdVerdict.Nothing;
         }
 
@@ -260,7 +268,8 @@ internal sealed class ClusterIdGuard(
 
     /// <summary>
     /// The verdict if a step of the comparison got no usable response. After a timeout, writes wait for another
-    /// comparison, because a slow node of the wrong cluster would still apply them.
+    /// comparison, because a slow node of the wrong cluster would still apply them. After any other failure, waiting
+    /// would reveal nothing, so requests go ahead.
     /// </summary>
     private ClusterIdVerdict WithoutResponse(CancellationTokenSource limit)
     {

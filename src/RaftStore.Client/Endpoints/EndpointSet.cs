@@ -46,6 +46,7 @@ internal sealed class EndpointSet(ClientContext context)
     public NodeEndpoint[] All { get; private set; } =
     [.. context.Options.Endpoints.Distinct().Select(address => new NodeEndpoint(address, isSeed: true))];
 
+    /// <summary>Chooses among the nearby nodes, which are those in the client's zone.</summary>
     public ZoneAwareNodeSelector Nearby { get; } = new(context);
 
     public RaftStoreConnectionState State { get; private set; }

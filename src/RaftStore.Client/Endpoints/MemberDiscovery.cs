@@ -26,7 +26,7 @@ internal sealed class MemberDiscovery : IDisposable
     private readonly TaskCompletionSource _first = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>The backoff after a refresh that fails or is incomplete.</summary>
-    private TimeSpan _delay = SoonDelay;
+    private TimeSpan _backoff = SoonDelay;
 
     private bool _hasWarned;
 
@@ -78,7 +78,8 @@ internal sealed class MemberDiscovery : IDisposable
 
     private async Task RefreshAsync()
     {
-        TimeSpan next = _delay;
+        // The next refresh follows after the backoff, unless this one shows that the full interval will do.
+        TimeSpan next = _backoff;
         try
         {
             ApiRequest request = ApiRequest.Get("/v1/cluster", "discover") with
@@ -115,12 +116,13 @@ internal sealed class MemberDiscovery : IDisposable
             // The members of a new cluster publish their zones just after the first election.
             string? zone = _context.Options.Zone;
             bool lacksZone = zone is not null && cluster.Members.All(member => member.Zone != zone);
-            if (lacksZone && _delay >= ZoneWarningDelay && !_hasWarned)
+            if (lacksZone && _backoff >= ZoneWarningDelay && !_hasWarned)
             {
                 _hasWarned = true;
                 ClientLog.UnknownZone(_context.Log, zone!);
             }
 
+            // Keep refreshing quickly while an address is unknown, or the client's zone may still appear.
             if (isComplete && (!lacksZone || _hasWarned))
             {
                 next = Interval;
@@ -140,7 +142,7 @@ internal sealed class MemberDiscovery : IDisposable
         _first.TrySetResult();
         lock (_gate)
         {
-            _delay = next == Interval ? SoonDelay : ClientContext.Min(2 * _delay, Interval);
+            _backoff = next == Interval ? SoonDelay : ClientContext.Min(2 * _backoff, Interval);
             Schedule(next);
         }
     }

@@ -14,11 +14,12 @@ internal sealed class NodeProber(
 )
 {
     /// <summary>
-    /// The base timeout of a probe. The actual timeout is the base timeout plus twice the duration of the previous
-    /// probe. A node is marked as failed if its probe times out while other nodes respond.
+    /// A node is marked as failed if it is silent for this long after a probe, while another node responds. Twice the
+    /// duration of its previous probe is added, to allow for a slow link.
     /// </summary>
     private static readonly TimeSpan SilenceTime = TimeSpan.FromMilliseconds(250);
 
+    /// <summary>How long a probe waits for its response, even if no other node responds either.</summary>
     private static readonly TimeSpan ProbeTimeout = TimeSpan.FromSeconds(2);
 
     /// <summary>The probe interval while the client's requests are getting no response.</summary>
@@ -48,6 +49,7 @@ internal sealed class NodeProber(
     /// <summary>Enough doublings of <see cref="BackgroundInterval"/> to reach <see cref="MaxInterval"/>.</summary>
     private const int MaxIntervalDoublings = 5;
 
+    // When the current stall began, and whether the previous run saw a stall.
     private TimeSpan _stalledSince;
     private bool _wasStalled;
 
@@ -75,24 +77,8 @@ internal sealed class NodeProber(
     public ProbeUrgency Run(TimeSpan now, bool isStalled, HashSet<NodeEndpoint> streaming)
     {
         NodeEndpoint[] nodes = endpoints.All;
-        IEnumerable<NodeEndpoint> silent = nodes.Where(node =>
-            node is { IsProbing: true, IsReachable: true } && node.HeardAt <= node.ProbedAt
-        );
-        foreach (NodeEndpoint node in silent)
-        {
-            // Measure the wait in timer ticks, so that a pause of this process is not mistaken for an unresponsive
-            // node.
-            node.ProbeWaited += AttemptTimeoutMonitor.Tick;
-            isStalled |= node.ProbeWaited >= AttemptTimeoutMonitor.StallTime;
-            if (
-                node.ProbeWaited >= SilenceTime + (2 * node.ProbeTook)
-                && nodes.Any(other => other.IsReachable && other.HeardAt > node.ProbedAt)
-            )
-            {
-                endpoints.Failed(node, "does not respond");
-            }
-        }
-
+        bool isProbeStalled = FailSilentNodes(nodes);
+        isStalled |= isProbeStalled;
         if (!_wasStalled)
         {
             _stalledSince = now;
@@ -109,6 +95,7 @@ internal sealed class NodeProber(
                     need = ProbeUrgency.Background;
                 }
 
+                // ProbedAt is negative before a node's first probe.
                 if (!node.IsProbing && (node.ProbedAt < TimeSpan.Zero || now - node.ProbedAt >= interval))
                 {
                     node.ProbedAt = now;
@@ -122,14 +109,42 @@ internal sealed class NodeProber(
         return need;
     }
 
+    /// <summary>Marks a node as failed if its probe is overdue, although another node has responded since.</summary>
+    /// <returns>True if a probe is stalled.</returns>
+    private bool FailSilentNodes(NodeEndpoint[] nodes)
+    {
+        bool isAnyStalled = false;
+        IEnumerable<NodeEndpoint> silent = nodes.Where(node =>
+            node is { IsProbing: true, IsReachable: true } && node.HeardAt <= node.ProbedAt
+        );
+        foreach (NodeEndpoint node in silent)
+        {
+            // Measure the wait in timer ticks, so that a pause of this process is not mistaken for an unresponsive
+            // node.
+            node.ProbeWaited += AttemptTimeoutMonitor.Tick;
+            isAnyStalled |= node.ProbeWaited >= AttemptTimeoutMonitor.StallTime;
+            if (
+                node.ProbeWaited >= SilenceTime + (2 * node.ProbeTook)
+                && nodes.Any(other => other.IsReachable && other.HeardAt > node.ProbedAt)
+            )
+            {
+                endpoints.Failed(node, "does not respond");
+            }
+        }
+
+        return isAnyStalled;
+    }
+
     /// <returns>Null if the node needs no probes.</returns>
     private TimeSpan? IntervalOf(NodeEndpoint node, TimeSpan now, bool isStalled, HashSet<NodeEndpoint> streaming) =>
         node switch
         {
+            // An advertised address that has never responded is not urgent while other nodes work.
             { IsVerified: false } when endpoints.HasHealthyNode => ClientContext.Min(
                 BackgroundInterval * (1 << Math.Min(node.FailedProbes, MaxIntervalDoublings)),
                 MaxInterval
             ),
+            // During an election, probe at every tick, to find the new leader at once.
             _ when isStalled => endpoints.HasLeader || now - _stalledSince > ElectionTime
                 ? UrgentInterval
                 : TimeSpan.Zero,
@@ -145,17 +160,14 @@ internal sealed class NodeProber(
             .SendAsync(node, monitor.Begin(call, node: null, call.Deadline))
             .ConfigureAwait(false);
 
-        // Any server could be listening at an advertised address, so check that the response comes from this cluster.
-        bool isOurs =
-            result.Response is { } response
-            && (response.ClusterId is { } id ? context.Cluster.Id is not { } ownId || id == ownId : node.IsVerified);
-        if (isOurs && !result.Response!.IsFromFailedProxy)
+        if (result.Response is { } response && IsOurs(node, response) && !response.IsFromFailedProxy)
         {
             node.ProbeTook = ClientContext.Min(context.Now - node.ProbedAt, 2 * SilenceTime);
-            endpoints.Observe(node, result.Response);
+            endpoints.Observe(node, response);
         }
         else if (node.HeardAt <= node.ProbedAt && !monitor.IsClosing)
         {
+            // A failed probe counts only if the node has not responded to another request meanwhile.
             node.FailedProbes++;
             endpoints.Failed(node, result.Describe());
         }
@@ -169,6 +181,19 @@ internal sealed class NodeProber(
             ? $"{node.Address.Authority} is in cluster {other.ClusterId}. {advice}"
             : null;
         node.IsProbing = false;
+    }
+
+    /// <summary>
+    /// Whether a response comes from this cluster. Any server could be listening at an advertised address.
+    /// </summary>
+    private bool IsOurs(NodeEndpoint node, ApiResponse response)
+    {
+        if (response.ClusterId is not { } id)
+        {
+            return node.IsVerified;
+        }
+
+        return context.Cluster.Id is not { } ownId || id == ownId;
     }
 }
 

@@ -93,11 +93,16 @@ internal sealed class RestoreFollower(
     private static RaftStoreException Unavailable(ClientCall call, string why) =>
         new(RaftStoreErrorCode.Unavailable, call.Outcome, why) { Detail = why, Attempts = call.Attempts };
 
+    /// <summary>
+    /// Probes all endpoints repeatedly. Switches once a restored cluster has been the only one that serves for
+    /// <see cref="RaftStoreClientOptions.RestoreDelay"/>, and gives up as soon as that is no longer so.
+    /// </summary>
     private async Task CheckAsync()
     {
         try
         {
-            for (TimeSpan? since = null; !monitor.IsClosing; )
+            TimeSpan? supersededAt = null;
+            while (!monitor.IsClosing)
             {
                 NodeEndpoint[] nodes = endpoints.All;
                 AttemptResult[] results = await Task.WhenAll(nodes.Select(ProbeAsync)).ConfigureAwait(false);
@@ -107,14 +112,14 @@ internal sealed class RestoreFollower(
                     return;
                 }
 
-                if (since is null)
+                if (supersededAt is null)
                 {
-                    since = context.Now;
+                    supersededAt = context.Now;
                     _isSwitching = true;
                     Superseded?.Invoke();
                 }
 
-                if (context.Now - since >= context.Options.RestoreDelay)
+                if (context.Now - supersededAt >= context.Options.RestoreDelay)
                 {
                     Switch(successor, nodes, results);
                     return;
@@ -135,12 +140,21 @@ internal sealed class RestoreFollower(
     /// A response of the newest restored cluster that serves; null if there is none, or if the client's own cluster
     /// serves.
     /// </returns>
-    private ApiResponse? FindSuccessor(ApiResponse[] responses) =>
-        responses.Any(response => context.Cluster.Observe(response) && response.HasLeader)
-            ? null
-            : responses
-                .Where(response => response.HasLeader && context.Cluster.WhyNotFollow(response) is null)
-                .MaxBy(response => response.RevisionOrZero);
+    private ApiResponse? FindSuccessor(ApiResponse[] responses)
+    {
+        foreach (ApiResponse response in responses)
+        {
+            bool isOwnCluster = context.Cluster.Observe(response);
+            if (isOwnCluster && response.HasLeader)
+            {
+                return null;
+            }
+        }
+
+        return responses
+            .Where(response => response.HasLeader && context.Cluster.WhyNotFollow(response) is null)
+            .MaxBy(response => response.RevisionOrZero);
+    }
 
     private void Switch(ApiResponse successor, NodeEndpoint[] nodes, AttemptResult[] results)
     {

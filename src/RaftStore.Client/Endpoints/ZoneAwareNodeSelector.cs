@@ -45,15 +45,6 @@ internal sealed class ZoneAwareNodeSelector(ClientContext context)
     /// </summary>
     public void Reassess(NodeEndpoint[] all)
     {
-        NodeEndpoint[] replicas = Find(member => member.ReadReplica == true);
-        NodeEndpoint[] voters = Find(member => member.ReadReplica != true);
-        if (!replicas.SequenceEqual(_replicas) || !voters.SequenceEqual(_voters))
-        {
-            _changedAt = context.Now;
-            _replicas = replicas;
-            _voters = voters;
-        }
-
         // A load balancer can match a member too, because it reports the name of the last node that responded through
         // it. The members' own addresses are at the end of the list, so search backwards.
         NodeEndpoint[] Find(Func<ClusterMember, bool> isWanted) =>
@@ -63,6 +54,15 @@ internal sealed class ZoneAwareNodeSelector(ClientContext context)
                     .Select(member => all.LastOrDefault(node => node.IsHealthy && node.Report.Name == member.Name))
                     .OfType<NodeEndpoint>(),
             ];
+
+        NodeEndpoint[] replicas = Find(member => member.ReadReplica == true);
+        NodeEndpoint[] voters = Find(member => member.ReadReplica != true);
+        if (!replicas.SequenceEqual(_replicas) || !voters.SequenceEqual(_voters))
+        {
+            _changedAt = context.Now;
+            _replicas = replicas;
+            _voters = voters;
+        }
     }
 
     /// <summary>Returns the next nearby node in round-robin order; null if there is none for this request.</summary>

@@ -65,6 +65,7 @@ internal sealed class HistoryClient(ClientContext context, RequestRunner runner)
                 yield return ToSummary(revision);
             }
 
+            // Later pages name revisions instead of times. The log runs backwards, so the next page ends at Next.
             if (since is not null)
             {
                 since = Moment.FromRevision(page.Since);

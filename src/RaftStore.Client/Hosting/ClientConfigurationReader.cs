@@ -50,6 +50,8 @@ internal static class ClientConfigurationReader
     public static void Read(IConfiguration configuration, string name, RaftStoreClientOptions options)
     {
         Read(configuration, name, OptionSetters, options);
+
+        // Only one connection string applies: the first of these that is set.
         string[] paths =
         [
             $"ConnectionStrings:{name}",

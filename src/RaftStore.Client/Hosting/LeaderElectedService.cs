@@ -35,6 +35,7 @@ internal sealed class LeaderElectedService(
 
     public override async Task StopAsync(CancellationToken cancellationToken)
     {
+        // If the host stops waiting first, the service may still be running, and its lease must not be revoked.
         await base.StopAsync(cancellationToken).ConfigureAwait(false);
         GiveUp();
     }
@@ -85,8 +86,11 @@ internal sealed class LeaderElectedService(
         );
 
         // A BackgroundService cancels its stopping token when the token passed to StartAsync is cancelled. StartAsync
-        // gets the token below, so that losing leadership stops the service at once.
+        // gets the token below, so that losing leadership stops the service at once. A shutdown cancels this token only
+        // during the start; a running service is stopped by StopAsync.
         using CancellationTokenSource abort = CancellationTokenSource.CreateLinkedTokenSource(leadership.Lost);
+
+        // From the end of the term until this method returns, log periodically that the service has not stopped.
         using ITimer overdue = _time.CreateTimer(
             _ => LeaderLog.StopOverdue(_log, name),
             null,
@@ -99,6 +103,36 @@ internal sealed class LeaderElectedService(
         AsyncServiceScope scope = services.CreateAsyncScope();
         IHostedService? service = null;
         Exception? failure = null;
+
+        // Check the source tokens too, because a linked token is cancelled slightly later than its sources.
+        bool HasTermEnded() =>
+            ended.IsCancellationRequested
+            || shutdown.IsCancellationRequested
+            || leadership.Lost.IsCancellationRequested;
+
+        // Runs one step of starting or stopping the service; a failure does not prevent later steps. Steps run on the
+        // thread pool, so application code never blocks the thread that signals lost leadership.
+        async Task StepAsync(Func<Task?> step)
+        {
+            try
+            {
+                await Task.Run(() => step() ?? Task.CompletedTask, CancellationToken.None).ConfigureAwait(false);
+            }
+            catch (OperationCanceledException) when (HasTermEnded())
+            {
+                // A service normally stops by throwing OperationCanceledException.
+            }
+            catch (Exception e)
+            {
+                // Several steps await the same task of the service, so they may see the same exception.
+                if (e != failure)
+                {
+                    failure = e;
+                    LeaderLog.ServiceFailed(_log, name, e);
+                }
+            }
+        }
+
         Interlocked.Exchange(ref _active, leadership);
 
         await StepAsync(async () =>
@@ -134,34 +168,6 @@ internal sealed class LeaderElectedService(
         Interlocked.Exchange(ref _active, null);
         LeaderLog.TermEnded(_log, name);
         return failure is null;
-
-        // Check the source tokens too, because a linked token is cancelled slightly later than its sources.
-        bool HasTermEnded() =>
-            ended.IsCancellationRequested
-            || shutdown.IsCancellationRequested
-            || leadership.Lost.IsCancellationRequested;
-
-        // Runs one step of starting or stopping the service; a failure does not prevent later steps. Steps run on the
-        // thread pool, so application code never blocks the thread that signals lost leadership.
-        async Task StepAsync(Func<Task?> step)
-        {
-            try
-            {
-                await Task.Run(() => step() ?? Task.CompletedTask, CancellationToken.None).ConfigureAwait(false);
-            }
-            catch (OperationCanceledException) when (HasTermEnded())
-            {
-                // A service normally stops by throwing OperationCanceledException.
-            }
-            catch (Exception e)
-            {
-                if (e != failure)
-                {
-                    failure = e;
-                    LeaderLog.ServiceFailed(_log, name, e);
-                }
-            }
-        }
     }
 
     private static async Task StartServiceAsync(IHostedService service, CancellationToken abort)
@@ -183,6 +189,7 @@ internal sealed class LeaderElectedService(
             }
         }
 
+        // This instance stays the leader even if the service has finished its work.
         await Task.Delay(Timeout.Infinite, ended).ConfigureAwait(false);
     }
 

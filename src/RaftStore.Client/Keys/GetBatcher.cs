@@ -5,7 +5,11 @@ namespace RaftStore.Client;
 /// read-only transactions. The gets stay linearizable, because a transaction is sent after all of them began. No get is
 /// delayed by a timer to fill a batch. If a batch fails, its gets are retried separately.
 /// </summary>
-/// <remarks>Thread-safe.</remarks>
+/// <remarks>
+/// Thread-safe. Each request in flight takes a slot. A get that finds a free slot is sent by itself. When a request
+/// ends, its slot passes to the next batch from the queue, or is freed if the queue is empty. A long queue gets extra
+/// slots for early batches.
+/// </remarks>
 /// <param name="send">Sends one get, with a time limit.</param>
 internal sealed class GetBatcher(
     ClientContext context,
@@ -98,6 +102,7 @@ internal sealed class GetBatcher(
     private TimeSpan TimeLeft(TimeSpan startedAt) =>
         context.Options.Timeout - (context.Now - ClientContext.Max(startedAt, _servedAt));
 
+    /// <param name="hasSlot">True if the get has taken a slot, which it must give up with <see cref="Leave"/>.</param>
     /// <param name="early">A batch to send now; null for none.</param>
     /// <returns>The queued get; null if the get must be sent separately.</returns>
     private Waiter? Enter(ByteSequence key, TimeSpan now, out bool hasSlot, out List<Waiter>? early)
@@ -141,6 +146,7 @@ internal sealed class GetBatcher(
     /// Dequeues the next batch of gets when a request finishes. If no gets are queued, this method decrements the
     /// number of requests in flight.
     /// </summary>
+    /// <param name="pauses">True to pause batching. The queued gets are then sent separately.</param>
     /// <returns>The gets to send now; null if there are none.</returns>
     private List<Waiter>? Leave(bool pauses)
     {
@@ -177,6 +183,9 @@ internal sealed class GetBatcher(
         return batch;
     }
 
+    /// <summary>
+    /// Sends a batch that has a slot, and then further batches until the queue is empty. Does nothing for null.
+    /// </summary>
     private async Task SendAsync(List<Waiter>? batch)
     {
         while (batch is not null)

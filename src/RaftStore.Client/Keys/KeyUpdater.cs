@@ -36,6 +36,7 @@ internal sealed class KeyUpdater
         bool hasTurn = false;
         try
         {
+            // If the wait times out, the update goes ahead anyway. That is safe, because its put is conditional.
             hasTurn = await WaitAsync(turns, caller).ConfigureAwait(false);
             while (true)
             {

@@ -43,6 +43,8 @@ internal static class ListStream
 
         StoreEntry? last = null;
         NodeEndpoint? broken = null;
+
+        // Each pass reads from one connection. It counts as an empty attempt until it delivers an entry.
         for (int emptyAttempts = 1; ; emptyAttempts++)
         {
             KeyRange rest = last is null ? range : range.After(last.Key, options.Reverse);
@@ -58,6 +60,8 @@ internal static class ListStream
             while (count != options.Limit)
             {
                 line = await ReadLineAsync(runner, body, caller).ConfigureAwait(false);
+
+                // A line without its closing brace was cut off.
                 if (line.Text is not { } text || (missing is not null && !text.EndsWith('}')))
                 {
                     break;
@@ -145,6 +149,7 @@ internal static class ListStream
                 {
                     Consistency = options.Consistency,
                     Revision = revision,
+                    // A continued listing may go to a node that has not reached the listing's revision yet.
                     MinRevision = count == 0 ? 0 : revision!.Value,
                 }
             );

@@ -73,6 +73,20 @@ public static class RaftStoreKeyExtensions
         [EnumeratorCancellation] CancellationToken cancellationToken = default
     )
     {
+        async Task<StoreEntry?> ReadAsync(long at)
+        {
+            try
+            {
+                return await client
+                    .GetAsync(key, new ReadOptions { Revision = at, WithLastChange = true }, cancellationToken)
+                    .ConfigureAwait(false);
+            }
+            catch (RaftStoreException e) when (e.Code == RaftStoreErrorCode.Compacted)
+            {
+                return null;
+            }
+        }
+
         KeyRange range = KeyRange.Only(key);
         long revision = await client.GetRevisionAsync(cancellationToken).ConfigureAwait(false);
         LogOptions options = new() { Until = Moment.FromRevision(revision) };
@@ -98,20 +112,6 @@ public static class RaftStoreKeyExtensions
         if (await ReadAsync(revision).ConfigureAwait(false) is { } oldest)
         {
             yield return new KeyChange { Kind = KeyChangeKind.Put, Entry = oldest };
-        }
-
-        async Task<StoreEntry?> ReadAsync(long at)
-        {
-            try
-            {
-                return await client
-                    .GetAsync(key, new ReadOptions { Revision = at, WithLastChange = true }, cancellationToken)
-                    .ConfigureAwait(false);
-            }
-            catch (RaftStoreException e) when (e.Code == RaftStoreErrorCode.Compacted)
-            {
-                return null;
-            }
         }
     }
 }

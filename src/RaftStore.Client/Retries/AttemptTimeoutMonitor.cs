@@ -55,6 +55,7 @@ internal sealed class AttemptTimeoutMonitor
     /// Begins an attempt. If the call was cancelled because the client is being disposed of, the new attempt starts out
     /// cancelled.
     /// </summary>
+    /// <param name="node">The node to monitor; null if the attempt only needs a timeout and cancellation.</param>
     /// <param name="limit">The time at which the attempt times out.</param>
     public CallAttempt Begin(ClientCall call, NodeEndpoint? node, TimeSpan limit)
     {
@@ -136,6 +137,8 @@ internal sealed class AttemptTimeoutMonitor
             };
             lock (_running)
             {
+                // Tick fast while an ordinary attempt may stall. Otherwise tick only as often as probes or streams
+                // need.
                 bool isBusy = now < _suspiciousUntil || _running.Any(attempt => !IsOpenEnded(attempt));
                 TimeSpan idlePeriod = _running.Count > 0 ? IdleTick : Timeout.InfiniteTimeSpan;
                 SetPeriod(isBusy ? Tick : wanted ?? idlePeriod);
@@ -191,6 +194,7 @@ internal sealed class AttemptTimeoutMonitor
     private static bool IsOpenEnded(CallAttempt attempt) =>
         attempt.IsStreaming || attempt.Call.Request.Wait > TimeSpan.Zero;
 
+    /// <summary>Whether to cancel a slow or open-ended attempt, so that its call continues on a better node.</summary>
     private bool ShouldMove(CallAttempt attempt)
     {
         ApiRequest request = attempt.Call.Request;
@@ -204,8 +208,10 @@ internal sealed class AttemptTimeoutMonitor
             return false;
         }
 
-        // After an election, a follower may still be waiting for the former leader's response to a forwarded request.
+        // A listing that has begun already has its revision, so its node no longer needs a leader.
         bool needsLeader = request.PrefersLeader && !(attempt.IsStreaming && request.Stream == StreamKind.List);
+
+        // After an election, a follower may still be waiting for the former leader's response to a forwarded request.
         bool predatesLeader = !IsOpenEnded(attempt) && attempt.Term > 0 && attempt.Term < _endpoints.LeaderTerm;
         bool returnsToZone =
             attempt.IsStreaming

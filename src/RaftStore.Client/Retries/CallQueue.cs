@@ -84,6 +84,7 @@ internal sealed class CallQueue(ClientContext context, AttemptTimeoutMonitor mon
                 _failure = null;
             }
 
+            // Admit waiting calls while there is room. A completed waiter has given up, and is only removed.
             while (_waiters.TryPeek(out Waiter? next) && (next.Task.IsCompleted || HasRoomFor(next.BodyBytes)))
             {
                 if (_waiters.Dequeue().TrySetResult(true))
@@ -118,15 +119,23 @@ internal sealed class CallQueue(ClientContext context, AttemptTimeoutMonitor mon
         }
     }
 
-    private bool HasRoomFor(int bodyBytes) =>
-        _calls == 0
-        || (
-            _bodyBytes + bodyBytes <= MaxBodyBytes
-            && (
-                _calls < maxCalls / SlowStartDivisor
-                || (_calls < maxCalls && _isMultiplexed && context.Now - _servedAt < IdleTime)
-            )
-        );
+    private bool HasRoomFor(int bodyBytes)
+    {
+        // A single call may always run, however large its body is.
+        if (_calls == 0)
+        {
+            return true;
+        }
+
+        if (_bodyBytes + bodyBytes > MaxBodyBytes)
+        {
+            return false;
+        }
+
+        // The full limit applies only after a recent response over HTTP/2.
+        return _calls < maxCalls / SlowStartDivisor
+            || (_calls < maxCalls && _isMultiplexed && context.Now - _servedAt < IdleTime);
+    }
 
     private async Task<bool> WaitAsync(ClientCall call, Waiter waiter)
     {
@@ -143,6 +152,7 @@ internal sealed class CallQueue(ClientContext context, AttemptTimeoutMonitor mon
                 break;
             }
 
+            // This attempt sends nothing. Its token ends the wait at the limit, on cancellation, or on disposal.
             CallAttempt wait = monitor.Begin(call, node: null, limit);
             await ((Task)waiter.Task.OnPool().WaitAsync(wait.Token)).ConfigureAwait(
                 ConfigureAwaitOptions.SuppressThrowing

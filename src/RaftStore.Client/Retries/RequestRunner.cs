@@ -10,9 +10,21 @@ namespace RaftStore.Client;
 /// if nothing was sent.
 /// </summary>
 /// <remarks>
+/// <para>
 /// Thread-safe. A call is one request with all its attempts. It waits in the queue of its <see cref="CallLane"/>, gets
 /// its credentials and idempotency key, and is then sent to one node at a time. The key normally comes from the
 /// client's <see cref="WriteSession"/>.
+/// </para>
+/// <para>
+/// Each attempt has the same steps. <see cref="TryPrepare"/> or <see cref="PrepareAsync"/> gets what the call still
+/// lacks. The transport sends it, and <see cref="Observe"/> updates the node's health. The call ends if the response is
+/// final (<see cref="IsFinal"/>), unless new credentials or a new session may help (<see cref="TryRenew"/>). Otherwise
+/// <see cref="RetryAsync"/> chooses the next node and waits, or gives up.
+/// </para>
+/// <para>
+/// Waits are registered with the <see cref="AttemptTimeoutMonitor"/> as attempts without a node. The monitor then ends
+/// them at the deadline, on cancellation, or on disposal.
+/// </para>
 /// </remarks>
 internal sealed class RequestRunner : IAsyncDisposable
 {
@@ -89,6 +101,8 @@ internal sealed class RequestRunner : IAsyncDisposable
         _hasStartedDiscovery = _discovery is null;
         _queues = MaxCalls.ToDictionary(limit => limit.Lane, limit => new CallQueue(context, _monitor, limit.Count));
         _budget = new RetryBudget(context);
+
+        // A restore ends the session. A failure or an election is a reason to probe, and to refresh the member list.
         Restores.Superseded += _sessions.Reset;
         Endpoints.Disturbed += _monitor.Suspect;
         Endpoints.Disturbed += () => _discovery?.Hurry();
@@ -203,7 +217,8 @@ internal sealed class RequestRunner : IAsyncDisposable
 
             entered = queue;
             RetrySchedule? retries = null;
-            for (NodeEndpoint? next = null; ; )
+            NodeEndpoint? next = null;
+            while (true)
             {
                 ThrowIfInterrupted(call);
                 if (!TryPrepare(call))
@@ -212,6 +227,8 @@ internal sealed class RequestRunner : IAsyncDisposable
                 }
 
                 Restores.Bind(call);
+
+                // A direct request goes to the address that the caller named, and does not affect any node's health.
                 bool isDirect = request.OnlyEndpoint is not null;
                 NodeEndpoint node = isDirect
                     ? new NodeEndpoint(request.OnlyEndpoint!, isSeed: true)
@@ -250,6 +267,7 @@ internal sealed class RequestRunner : IAsyncDisposable
         }
         finally
         {
+            // However the call has ended, the session may now acknowledge its write.
             if (call.SessionWrite is { } write)
             {
                 bool isConfirmed = response is { IsConclusive: true };
@@ -436,6 +454,7 @@ internal sealed class RequestRunner : IAsyncDisposable
         }
         catch (RaftStoreException e) when (call.Outcome != e.Outcome)
         {
+            // The error is about a helper request. The caller needs the outcome of its own call.
             throw new RaftStoreException(e.Code, call.Outcome, e.Message, e);
         }
         finally
@@ -526,6 +545,8 @@ internal sealed class RequestRunner : IAsyncDisposable
         }
         else if (!(attempt.Call.Request.IsLongRunning && attempt.Call.Caller.IsCancellationRequested))
         {
+            // The node may only be slow, so let probes decide. A cancelled watch or lock wait is no sign of trouble,
+            // because that is how they normally end.
             _monitor.Suspect();
         }
 
@@ -558,6 +579,7 @@ internal sealed class RequestRunner : IAsyncDisposable
             throw failures.GiveUp(call);
         }
 
+        // The first two cases get here only if TryRenew has allowed the retry. They need no pause.
         switch (result.Response?.Code)
         {
             case RaftStoreErrorCode.Unauthenticated or RaftStoreErrorCode.Forbidden:

@@ -31,6 +31,9 @@ internal sealed class RetrySchedule(ClientContext context, EndpointSet endpoints
     public bool HasUsedBudget { get; private set; }
 
     /// <summary>Chooses the next node and delay after a failed attempt.</summary>
+    /// <param name="isMoved">
+    /// True if the attempt was cancelled because another node is now a better choice. A new round then begins at once.
+    /// </param>
     /// <returns>The next node to try, and the delay. The node is null if a new round of retries begins.</returns>
     /// <exception cref="RaftStoreException">The call gives up.</exception>
     public (NodeEndpoint? Node, TimeSpan Delay) Next(FailedAttempts failures, bool isMoved)
@@ -41,6 +44,7 @@ internal sealed class RetrySchedule(ClientContext context, EndpointSet endpoints
             return (node, TimeSpan.Zero);
         }
 
+        // This round is over.
         _unreachableRounds = failures.AllUnreachableThisRound ? _unreachableRounds + 1 : 0;
         TimeSpan delay = isMoved ? TimeSpan.Zero : failures.RetryAfterThisRound ?? _backoff.Next();
         if ((context.Options.UnreachableRounds is { } maxRounds && _unreachableRounds >= maxRounds) || delay >= left)

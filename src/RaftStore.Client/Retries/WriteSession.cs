@@ -50,6 +50,9 @@ internal sealed class WriteSession(long id)
         lock (_endedEarly)
         {
             long ack = Math.Min(_endedUpTo, _confirmedAck + MaxAckStep);
+
+            // Acknowledge if no other write is running, or a batch is full. Also acknowledge after a write with an
+            // unknown outcome, so that the server refuses that write if it arrives late.
             bool isDue = _endedUpTo == _last || _endedUpTo - _sentAck >= WritesPerAck || _lastInDoubt > _confirmedAck;
             if (isDue)
             {

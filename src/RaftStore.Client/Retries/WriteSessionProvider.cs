@@ -55,6 +55,7 @@ internal sealed class WriteSessionProvider(ClientContext context, RequestRunner 
     {
         lock (_gate)
         {
+            // The latest request is shared while it runs, while its session is open, and for a while after a refusal.
             isShared = _opening is { IsCompleted: false } || Current is not null || context.Now < _refusedUntil;
             if (!isShared)
             {

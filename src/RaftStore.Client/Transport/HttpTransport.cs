@@ -25,8 +25,13 @@ internal sealed class HttpTransport : IDisposable
     private readonly ClientContext _context;
     private readonly ConcurrentDictionary<string, HttpVersionNegotiator> _negotiators = [];
     private readonly CancellationTokenSource _closing = new();
+
+    /// <summary>The token of <see cref="_closing"/>, which cannot be read from there after disposal.</summary>
     private readonly CancellationToken _closed;
+
     private readonly ConnectionPool _shortRequests;
+
+    /// <summary>The pool for probes, renewals, watches and lock waits.</summary>
     private readonly ConnectionPool _control;
 
     /// <summary>
@@ -130,16 +135,8 @@ internal sealed class HttpTransport : IDisposable
                 negotiator!.Forget(negotiation);
             }
 
-            // A user's handler may throw anything, so for a write, a cancellation does not prove a connect timeout.
-            bool mayHaveBeenSent =
-                message is not null
-                || (
-                    version is not null
-                    && (
-                        content?.Began
-                        ?? !AttemptResult.NeverConnected(e, request.IsWrite || attempt.IsCancellationRequested)
-                    )
-                );
+            // The version is null if the attempt failed before the request was handed to the HTTP handler.
+            bool mayHaveBeenSent = message is not null || (version is not null && MayHaveBegun(e, attempt, content));
             return new AttemptResult(e, mayHaveBeenSent, attempt.IsCancellationRequested);
         }
         finally
@@ -150,6 +147,19 @@ internal sealed class HttpTransport : IDisposable
                 attempt.End();
             }
         }
+    }
+
+    /// <summary>Whether the HTTP handler may have begun to send a request before it threw.</summary>
+    private static bool MayHaveBegun(Exception error, CallAttempt attempt, SendTrackingContent? content)
+    {
+        if (content is not null)
+        {
+            return content.Began;
+        }
+
+        // A user's handler may throw anything, so for a write, a cancellation does not prove a connect timeout.
+        bool countsAsCancelled = attempt.Call.Request.IsWrite || attempt.IsCancellationRequested;
+        return !AttemptResult.NeverConnected(error, countsAsCancelled);
     }
 
     private static long? LengthOf(HttpResponseMessage message) =>
@@ -210,6 +220,10 @@ internal sealed class HttpTransport : IDisposable
                 this
             );
 
+    /// <summary>
+    /// Takes a slot for a long-running request in the first pool that has one. The attempt returns the slot when it
+    /// ends.
+    /// </summary>
     private ConnectionPool EnterPool()
     {
         lock (_longRunningPools)
@@ -234,6 +248,15 @@ internal sealed class HttpTransport : IDisposable
             VersionPolicy = HttpVersionPolicy.RequestVersionExact,
             Content = content,
         };
+
+        static void Add(HttpHeaders headers, string name, string? value)
+        {
+            if (value is not null)
+            {
+                headers.TryAddWithoutValidation(name, value);
+            }
+        }
+
         HttpRequestHeaders headers = message.Headers;
         Add(headers, ApiResponse.ClusterHeader, call.ClusterId);
         Add(headers, "Authorization", call.Authorization);
@@ -270,14 +293,6 @@ internal sealed class HttpTransport : IDisposable
         }
 
         return message;
-
-        static void Add(HttpHeaders headers, string name, string? value)
-        {
-            if (value is not null)
-            {
-                headers.TryAddWithoutValidation(name, value);
-            }
-        }
     }
 }
 

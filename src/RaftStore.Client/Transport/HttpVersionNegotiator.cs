@@ -75,6 +75,8 @@ internal sealed class HttpVersionNegotiator(ClientContext context, string origin
                 ConnectionPool.HandshakeTimeoutOf(context.Options)
             )
             .ConfigureAwait(false);
+
+        // If no connection could be opened, HTTP/1.1 would fail in the same way.
         if (
             error
             is null

@@ -101,6 +101,9 @@ public sealed class StoreView : IReadOnlyDictionary<ByteSequence, StoreEntry>
         }
     }
 
+    /// <returns>
+    /// False if the range must be listed again. Before the first view, an outage is thrown to the caller instead.
+    /// </returns>
     private static async ValueTask<bool> HasNextAsync(IAsyncEnumerator<StoreView> views, bool hasBegun)
     {
         try

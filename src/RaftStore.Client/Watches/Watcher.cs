@@ -28,8 +28,12 @@ internal sealed class Watcher(ClientContext context, RequestRunner runner, KeyRa
     )
     {
         long from = options.FromRevision ?? (await WaitAsync(present!, caller).ConfigureAwait(false) + 1);
+
+        // A watch has begun once the cluster has responded for it. Before that, an outage fails it instead of being
+        // waited out.
         bool hasBegun = present is not null || options.HasBegun;
-        for (NodeEndpoint? broken = null; ; )
+        NodeEndpoint? broken = null;
+        while (true)
         {
             ApiResponse head = await OpenAsync(from, hasBegun, broken, caller).ConfigureAwait(false);
             using (ResponseStream body = head.Stream!)
@@ -114,6 +118,8 @@ internal sealed class Watcher(ClientContext context, RequestRunner runner, KeyRa
         try
         {
             WatchMessage? next = await events.MoveNextAsync().ConfigureAwait(false) ? events.Current.Data : null;
+
+            // The node names a revision to resume from only if the changes before it are gone.
             if (next is { Resume: > 0 })
             {
                 throw Missed(next.Resume);
@@ -152,8 +158,10 @@ internal sealed class Watcher(ClientContext context, RequestRunner runner, KeyRa
             Avoids = broken,
         };
         TimeSpan maxOutage = options.MaxOutage ?? TimeSpan.MaxValue;
-        for (TimeSpan since = context.Now; ; await runner.PauseAsync(caller).ConfigureAwait(false))
+        TimeSpan since = context.Now;
+        while (true)
         {
+            // A request gets a little time even if the allowed outage is zero or nearly over.
             TimeSpan left = ClientContext.Max(maxOutage - (context.Now - since), AttemptTimeoutMonitor.StallTime);
             try
             {
@@ -176,6 +184,8 @@ internal sealed class Watcher(ClientContext context, RequestRunner runner, KeyRa
             {
                 ClientLog.WatchInterrupted(context.Log, (context.Now - since).TotalSeconds, e.Message);
             }
+
+            await runner.PauseAsync(caller).ConfigureAwait(false);
         }
     }
 }

@@ -15,7 +15,10 @@ namespace RaftStore.Cluster.Bootstrap;
 /// not to rejoin.
 /// </summary>
 /// <remarks>
-/// The client serves incoming requests immediately, but opens no connections until <see cref="Start"/>.
+/// The client serves incoming requests immediately, but opens no connections until <see cref="Start"/>. It then runs
+/// one dialling loop for each other initial member. A status that brings news, whether in a request or in a response,
+/// advances the protocol and wakes all loops. The loops end once the protocol has completed or the client is disposed
+/// of.
 /// </remarks>
 /// <param name="self">This node; it may have no id yet.</param>
 /// <param name="initialMembers">
@@ -53,7 +56,7 @@ internal sealed class BootstrapClient(
     private readonly PeerLimits _limits = environment.Peers.Limits;
     private readonly ILogger _log = environment.Peers.Log;
     private readonly LogThrottle _progress = new(ProgressMs);
-    private readonly LogThrottle _unknownSenders = new(intervalMs: 10_000);
+    private readonly LogThrottle _emptyMemberWarnings = new(intervalMs: 10_000);
     private readonly HashSet<IBootstrapConnection> _dialled = [];
 
     /// <summary>One event for each dialling loop, set when this node has news.</summary>
@@ -128,11 +131,12 @@ internal sealed class BootstrapClient(
         BootstrapStatus status = BootstrapCodec.DecodeFrom(sender, message);
         lock (_gate)
         {
+            // A sender that has no cluster after the bootstrap has ended may be a member that has lost its disk.
             if (
                 _isCompleted
                 && !status.IsFormed
                 && status.Cluster == ClusterId.None
-                && _unknownSenders.TryPass(environment.NowMs, out _)
+                && _emptyMemberWarnings.TryPass(environment.NowMs, out _)
             )
             {
                 BootstrapLog.EmptyInitialMember(_log, status.From);
@@ -240,6 +244,8 @@ internal sealed class BootstrapClient(
             try
             {
                 IReadOnlyList<string> addresses = addressesOf(other);
+
+                // Each attempt tries the next address. The loop repeats only after a failure.
                 await ExchangeUntilCompletedAsync(other, addresses[attempt % addresses.Count], delay, changed);
                 return;
             }

@@ -12,6 +12,14 @@ namespace RaftStore.Cluster.Bootstrap;
 /// to choose between the two. Once this node is in a cluster, the bootstrapper still responds to initial members, and
 /// finds members whose addresses have changed.
 /// </summary>
+/// <remarks>
+/// A node without a cluster takes one of two paths. In a bootstrap, the initial members agree on a new cluster
+/// (<see cref="_bootstrap"/>). In a join, the node asks a running cluster to add it (<see cref="_join"/>). With
+/// <c>--cluster</c>, the node bootstraps, but switches to a join if the others turn out to expect it in a cluster that
+/// they have formed already. With <c>--discover</c>, each round of discovery may start or abort a bootstrap, or start a
+/// join. Both paths write the identity to disk and call <see cref="_run"/>. The running node then calls
+/// <see cref="Enter"/>.
+/// </remarks>
 internal sealed class Bootstrapper : IDisposable
 {
     /// <summary>
@@ -28,7 +36,10 @@ internal sealed class Bootstrapper : IDisposable
 
     private readonly ServerSettings _settings;
     private readonly DataDirectory _directory;
+
+    /// <summary>The identity that the data directory had at the start. It is not updated.</summary>
     private readonly NodeIdentity? _identity;
+
     private readonly PeerIdentity _self;
     private readonly BootstrapEnvironment _environment;
     private readonly ILogger _log;
@@ -105,6 +116,8 @@ internal sealed class Bootstrapper : IDisposable
             ClientAddress = _self.ClientAddress,
             UnboundAddresses = _discovery?.Unserved ?? [],
         };
+
+        // An empty node that joins or uses DNS learns the members from others.
         bool areMembersKnown = identity is not null || (settings.Join.IsEmpty && discovery is null);
         _state = new BootstrapState(self, discovery, identity, areMembersKnown ? initialMembers : null);
         Acceptor = new PeerAcceptor(_self, RespondToProbe, network.Limits, network.Sockets, network.Log);
@@ -133,6 +146,7 @@ internal sealed class Bootstrapper : IDisposable
     {
         if (IsFormed)
         {
+            // From now on, DNS only helps to find members that have moved.
             _discovery?.Start(conclude: null);
         }
         else if (!_settings.Join.IsEmpty)
@@ -141,6 +155,7 @@ internal sealed class Bootstrapper : IDisposable
         }
         else if (_discovery is not null)
         {
+            // Resume a bootstrap that a restart has interrupted, if there is one.
             _bootstrap?.Start(OnBootstrapped);
             _discovery.Start(Conclude);
         }
@@ -220,6 +235,7 @@ internal sealed class Bootstrapper : IDisposable
     /// it expects every node whose name and address are free.
     /// </summary>
     private bool Expects(Configuration members, string name, string address) =>
+        // A learner that etcd's API has added has its peer address as its name.
         members.Learners.Any(learner => learner.Name == name || learner.Name == address)
         || (
             _identity is { InitialMembers.Members.Length: 1 }
@@ -282,7 +298,7 @@ internal sealed class Bootstrapper : IDisposable
         _state.IdentityWritten(identity);
     }
 
-    /// <summary>Acts on the result of a DNS discovery round.</summary>
+    /// <summary>Acts on the result of a DNS discovery round, or on a switch from a bootstrap to a join.</summary>
     private void Conclude(DiscoveryStep step)
     {
         lock (_gate)
@@ -360,9 +376,9 @@ internal sealed class Bootstrapper : IDisposable
         Volatile.Write(ref _join, join);
         _environment.Start(Job.Startup, async () =>
         {
-            if (await join.RunAsync() is { } taken && TryWriteJoinedIdentity(taken))
+            if (await join.RunAsync() is { } joined && TryWriteJoinedIdentity(joined))
             {
-                _run(taken);
+                _run(joined);
             }
         });
     }
@@ -386,7 +402,10 @@ internal sealed class Bootstrapper : IDisposable
         }
     }
 
-    /// <summary>Continues in the background, because the caller has to serve other initial members.</summary>
+    /// <summary>
+    /// Runs the node if the bootstrap has formed the cluster. Otherwise the node fails, unless it can join instead.
+    /// This happens in the background, because the caller has to serve other initial members.
+    /// </summary>
     private void OnBootstrapped(BootstrapStep step) => _environment.Start(Job.Startup, async () =>
         {
             if (step.Action == BootstrapAction.Formed)

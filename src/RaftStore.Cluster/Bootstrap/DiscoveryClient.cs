@@ -142,10 +142,10 @@ internal sealed class DiscoveryClient(
                 }
 
                 // Discovery runs continuously until this node has a cluster, and afterwards only on request.
-                bool isDue = _conclude is not null || _isRoundRequested;
+                bool isWanted = _conclude is not null || _isRoundRequested;
                 int pauseMs = _conclude is not null ? PauseMs - jitterMs : MemberPauseMs;
                 leftMs = _lastRoundMs == long.MinValue ? 0 : _lastRoundMs + pauseMs - environment.NowMs;
-                if (leftMs <= 0 && isDue)
+                if (leftMs <= 0 && isWanted)
                 {
                     _isRoundRequested = false;
                     _lastRoundMs = environment.NowMs;

@@ -38,7 +38,7 @@ internal sealed class ForeignNodeFinder(
     /// <summary>The result of the last round. Any thread may read it.</summary>
     /// <remarks>
     /// Before the first round, a node that is its own quorum cannot know that it is in the right cluster. Any other
-    /// node needs peers to be ready.
+    /// node need not wait for that round, because it is not ready until it has peers of its own cluster.
     /// </remarks>
     public ForeignNodes Found =>
         _found ?? (members().IsSoleVoter(self.Id) && ExpectsPeers ? ForeignNodes.Unknown : ForeignNodes.None);
@@ -79,12 +79,12 @@ internal sealed class ForeignNodeFinder(
         _confirmed.IntersectWith(configured);
 
         ImmutableArray<Member> voters = members().Voters;
-        string[] missing =
+        string[] disconnected =
         [
             .. voters.Where(voter => voter.Id != self.Id && !isConnected(voter.Id)).Select(voter => voter.PeerAddress),
         ];
         IEnumerable<string> unconfirmed = configured.Except(_confirmed);
-        IEnumerable<string> addresses = unconfirmed.Union(missing);
+        IEnumerable<string> addresses = unconfirmed.Union(disconnected);
         ProbedNode?[] responses = await Task.WhenAll(addresses.Select(AskAsync));
 
         List<ProbedNode> foreign = [];
@@ -101,7 +101,9 @@ internal sealed class ForeignNodeFinder(
         }
 
         ImmutableArray<ProbedNode> nodes = [.. foreign.DistinctBy(other => (other.Cluster, other.Name))];
-        int displacedVoters = missing.Count(address => foreign.Exists(other => other.Address == address));
+
+        // A voter is displaced if a node of another cluster responds at its address.
+        int displacedVoters = disconnected.Count(address => foreign.Exists(other => other.Address == address));
         int remainingVoters = voters.Length - displacedVoters;
         return new ForeignNodes(nodes, IsOutnumbering: nodes.Length >= remainingVoters);
     }

@@ -74,6 +74,7 @@ internal sealed class JoinClient(
             (HttpStatusCode status, string text) = await environment.Network.PostAsync(
                 url.TrimEnd('/') + "/v1/cluster/members",
                 Body(),
+                // The member may wait for a whole request timeout before it responds.
                 timeoutMs: 2 * settings.RequestTimeoutMs,
                 _stop.Token
             );
@@ -133,6 +134,9 @@ internal sealed class JoinClient(
     private byte[] Body()
     {
         bool hasPlacement = settings.Zone.Length > 0 || settings.LeaderPriority != 0;
+
+        // A node that DNS has led here waits as a spare: it votes only once it fills a vacancy or replaces a dead
+        // voter.
         bool isSpare = settings is { Discover: not null, DeadMemberTimeoutMs: not null, IsReadReplica: false };
         AddMemberRequest member = new(
             settings.Name,

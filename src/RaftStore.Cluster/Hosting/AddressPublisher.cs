@@ -38,6 +38,7 @@ internal sealed class AddressPublisher(
             return null;
         }
 
+        // An address with port 0 is never published, because nobody could connect to it.
         bool isPeerNew =
             !string.Equals(entry.PeerAddress, self.PeerAddress, StringComparison.OrdinalIgnoreCase)
             && HostPort.TryParse(self.PeerAddress, out HostPort peer)
@@ -64,14 +65,14 @@ internal sealed class AddressPublisher(
     /// <summary>Runs until the configuration has this node's current addresses, or until the node stops.</summary>
     public async Task RunAsync()
     {
-        bool isMoving = false;
+        bool hasLoggedMove = false;
         AdminResult? lastLogged = null;
         while (await replica.WaitUntilAsync(CanDecide, isBackground: true))
         {
             ReplicaStatus status = replica.Status;
             if (FindChange(self, status.AppliedConfiguration) is not { } change)
             {
-                if (isMoving)
+                if (hasLoggedMove)
                 {
                     DiscoveryLog.Moved(log, self.Id, status.Term, status.AppliedIndex);
                 }
@@ -79,12 +80,12 @@ internal sealed class AddressPublisher(
                 return;
             }
 
-            if (!isMoving)
+            if (!hasLoggedMove)
             {
                 Member entry = status.AppliedConfiguration.Find(self.Id)!;
                 string oldClient = entry.ClientAddress.Length > 0 ? entry.ClientAddress : "none";
                 DiscoveryLog.Moving(log, self.Id, entry.PeerAddress, oldClient, self.PeerAddress, self.ClientAddress);
-                isMoving = true;
+                hasLoggedMove = true;
             }
 
             AdminOutcome outcome = await replica.ChangeMembershipAsync(change, clock.NowMs + AttemptMs);

@@ -56,7 +56,7 @@ internal sealed class MemoryMonitor : IDisposable
     private long _checkedBytes;
 
     // Two sizes measured after the last forced garbage collection: the resident memory outside the store, and the live
-    // heap.
+    // heap. A later measurement includes garbage, so it may lower them, but only the next collection may raise them.
     private long _residentOutsideStoreBytes;
     private long _liveHeapBytes;
 
@@ -123,6 +123,8 @@ internal sealed class MemoryMonitor : IDisposable
     private void Check()
     {
         long storeBytes = _replica.StoreMemoryBytes;
+
+        // The larger the store, the less memory is left for requests and responses.
         _budget.ReportStore(storeBytes, _replica.View?.Limits.MaxValueBytes ?? 0);
         WarnIfTooSmall();
         CollectIfDue(storeBytes);
@@ -134,6 +136,7 @@ internal sealed class MemoryMonitor : IDisposable
             Log(storeBytes + _liveHeapBytes);
         }
 
+        // Check less often while the process is idle.
         long bytes = storeBytes + GC.GetTotalAllocatedBytes();
         _intervalMs = _isLow || Math.Abs(bytes - _checkedBytes) >= IdleBytes ? IntervalMs : IdleIntervalMs;
         _checkedBytes = bytes;
@@ -167,10 +170,10 @@ internal sealed class MemoryMonitor : IDisposable
     private void CollectIfDue(long storeBytes)
     {
         // Asking the OS for the working set is slow, so skip the check while most of the memory budget is free.
-        long mostlyFreeBytes = _budget.TotalBytes / 16;
+        long smallUseBytes = _budget.TotalBytes / 16;
         if (
             _tuning is null
-            || (!_isLow && storeBytes + GC.GetTotalMemory(forceFullCollection: false) < mostlyFreeBytes)
+            || (!_isLow && storeBytes + GC.GetTotalMemory(forceFullCollection: false) < smallUseBytes)
         )
         {
             return;
@@ -178,6 +181,9 @@ internal sealed class MemoryMonitor : IDisposable
 
         long residentBytes = Environment.WorkingSet;
         _residentOutsideStoreBytes = Math.Min(_residentOutsideStoreBytes, residentBytes - storeBytes);
+
+        // Collect if the process is near its budget, and the memory outside the store has grown since the last
+        // collection. While memory is low, also collect without growth, to notice a recovery.
         long threeQuartersBytes = _budget.TotalBytes / 4 * 3;
         bool hasGrown =
             residentBytes > threeQuartersBytes

@@ -29,6 +29,14 @@ internal enum NodePhase
 /// <summary>
 /// Starts and stops one node: data directory, bootstrap, peers, log, state machine, event loop. Thread-safe.
 /// </summary>
+/// <remarks>
+/// <see cref="StartAsync"/> opens the data directory and the peer port. Once the node belongs to a cluster, which is at
+/// once after a restart, <see cref="Run"/> creates the <see cref="RunningNode"/>. An orderly end has two steps:
+/// <see cref="BeginShutdown"/> only signals it, and <see cref="StopAsync"/> finishes pending work and closes
+/// everything. A removal from the cluster calls the first. A fatal error calls <see cref="Fail"/>, which halts the node
+/// at once. A data directory is an "older copy" if it lacks the latest state of its member; see
+/// <see cref="OlderCopyGuard"/>.
+/// </remarks>
 internal sealed class NodeHost : MemberHost, IAsyncDisposable
 {
     /// <summary>
@@ -309,6 +317,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
 
     private async Task TransferOnceAsync()
     {
+        // A follower does this too, so that the leader does not pick it as its successor.
         Running?.Replica?.Drain();
         if (
             Running is not { Replica: { } replica }
@@ -479,6 +488,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
             );
         }
 
+        // Tell the members first, because the check below throws for an older copy.
         if (directory.IsOlderCopy)
         {
             ReportOlderCopy(identity);
@@ -605,6 +615,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
             return;
         }
 
+        // If the error reveals an older copy, mark the directory, so that the next start refuses it too.
         Exception failure = OlderCopyGuard.Shows(exception)
             ? OlderCopyGuard.Refuse(_directory!, _settings, exception)
             : exception;
@@ -681,6 +692,8 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
                 return;
             }
 
+            // A running node writes vanished files again (ADR 53). If it has not managed that yet, its directory is
+            // incomplete.
             if (Running is not null && _directory!.Guard().Loss is { } loss)
             {
                 Fail(
@@ -712,6 +725,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
         Faults?.Dispose();
         PeerCertificates?.Dispose();
         ClientCertificates?.Dispose();
+
         // A removed read replica deletes its data before it unlocks the directory.
         using DataDirectory? directory = _directory;
         if (_settings.IsReadReplica && Volatile.Read(ref _isRemoved) != 0 && directory?.Identity is not null)

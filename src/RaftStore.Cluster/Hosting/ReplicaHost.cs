@@ -97,6 +97,8 @@ internal abstract class ReplicaHost
                 return false;
             }
 
+            // A node that has joined starts with the member list of the join response, which already includes it. Ids
+            // only grow, so a configuration whose next id is not above this node's comes from before the join.
             Configuration applied = started.Replica.Status.AppliedConfiguration;
             bool hasAppliedNoConfiguration = ReferenceEquals(applied, identity.InitialMembers);
             return hasAppliedNoConfiguration || applied.NextId <= identity.Node;
@@ -162,6 +164,7 @@ internal abstract class ReplicaHost
 
     private async Task WaitForLeaderLossAsync(int durationMs)
     {
+        // Wait until the leader is gone, and then for a new one. Start over if that comes in time.
         Replica replica = StartedReplica;
         while (
             await replica.WaitUntilAsync(

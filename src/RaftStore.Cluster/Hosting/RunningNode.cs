@@ -124,6 +124,7 @@ internal sealed class RunningNode : IDisposable
             {
                 Incarnation = network.Incarnation,
             };
+
             // The transport and the replica need each other, so the transport learns of the replica through this
             // variable.
             Replica? started = null;
@@ -165,6 +166,8 @@ internal sealed class RunningNode : IDisposable
                 onRemoved
             );
             runtime.Start();
+
+            // Connect to the peers only now that the event loop runs.
             PeerCallbacks callbacks = new(
                 faults?.WrapReceiver(replica.Receive) ?? replica.Receive,
                 replica.PeerConnected,
@@ -174,9 +177,11 @@ internal sealed class RunningNode : IDisposable
             {
                 Disconnected = replica.PeerDisconnected,
                 Down = replica.PeerDown,
+                // The startup job is critical, so this report stops the node.
                 RefusedAsDuplicate = refusal => supervisor.Report(Job.Startup, refusal),
             };
             transport.Start(callbacks, replica.Status.Configuration);
+
             supervisor.Start(Job.StatusLog, () => Offload.RunAsync(running._statusLogger.RunAsync));
             AddressPublisher addresses = new(
                 replica,

@@ -11,6 +11,11 @@ namespace RaftStore.Cluster.Hosting;
 /// Logs changes of the node's status. The logger runs on the thread pool, so that the event loop never waits for a log
 /// line. It may miss a brief role change, but the new term is always logged.
 /// </summary>
+/// <remarks>
+/// Each check compares the current status with the one of the previous check. The status holds only the last event of
+/// each kind, such as a refused snapshot, so an event is new if it is another object than before. One message is held
+/// back: the loss of the leader is logged only if it lasts (see <see cref="LeaderChangeFilter"/>).
+/// </remarks>
 internal sealed class StatusLogger
 {
     /// <summary>How often to check again while a message is being held back, in milliseconds.</summary>
@@ -82,8 +87,9 @@ internal sealed class StatusLogger
     /// <summary>Logs until the node stops.</summary>
     public async Task RunAsync()
     {
-        // Check does the logging: the wait calls it whenever the status changes.
-        while (await _replica.WaitUntilAsync(Check, isBackground: true))
+        // The wait calls LogChanges whenever the status changes. It ends when a message is held back, which needs
+        // polling.
+        while (await _replica.WaitUntilAsync(LogChanges, isBackground: true))
         {
             await Task.Delay(IntervalMs);
         }
@@ -91,7 +97,7 @@ internal sealed class StatusLogger
 
     /// <summary>Logs what has changed since the last call.</summary>
     /// <returns>True if a message is held back, and may become due without any further change.</returns>
-    private bool Check()
+    private bool LogChanges()
     {
         ReplicaStatus before = _seen;
         _seen = _replica.Status;
@@ -140,6 +146,7 @@ internal sealed class StatusLogger
             NodeLog.SlowLinks(_log, slow.RoundTripMs, target, slow.TargetRoundTripMs, now.Term, now.AppliedIndex);
         }
 
+        // A leader may stall and step down between two checks. Then only the reason shows the stall.
         if (
             before is { Role: RaftRole.Leader, IsCommitStalled: false }
             && (now.Role == RaftRole.Leader ? now.IsCommitStalled : now.StepDownReason == StepDownReason.Stalled)
@@ -159,6 +166,7 @@ internal sealed class StatusLogger
             NodeLog.LeaderGivenUp(_log, now.SilenceTimeoutMs, before.Term, now.AppliedIndex);
         }
 
+        // A follower's new term is logged with its new leader instead.
         if (now.Role != before.Role || (now.Role != RaftRole.Follower && now.Term != before.Term))
         {
             NodeLog.RoleChanged(_log, now.Role, now.Term, now.CommitIndex, now.DurableIndex);

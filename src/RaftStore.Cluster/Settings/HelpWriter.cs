@@ -54,14 +54,16 @@ public sealed class HelpWriter(int terminalWidth)
         (string Name, string Text)[] all = [.. rows];
         int column = Math.Min(MaxNameWidth, all.Select(row => row.Name.Length).Append(nameWidth).Max());
         int textWidth = _width - Indent.Length - column - GapWidth;
-        string newLine = "\n" + new string(' ', column + GapWidth);
-        Verbatim(title, string.Join('\n', all.Select(FormatRow)));
+        string breakToTextColumn = "\n" + new string(' ', column + GapWidth);
 
         string FormatRow((string Name, string Text) row)
         {
-            string name = row.Name.Length > column ? row.Name + newLine : row.Name.PadRight(column + GapWidth);
-            return name + Wrap(row.Text, textWidth).Replace("\n", newLine);
+            string name =
+                row.Name.Length > column ? row.Name + breakToTextColumn : row.Name.PadRight(column + GapWidth);
+            return name + Wrap(row.Text, textWidth).Replace("\n", breakToTextColumn);
         }
+
+        Verbatim(title, string.Join('\n', all.Select(FormatRow)));
     }
 
     /// <summary>The whole help, ending with a newline.</summary>

@@ -47,6 +47,7 @@ internal static class SettingsLoader
             );
         }
 
+        // The first zone in --leader-zones gets the highest priority, and the last gets 1.
         int zoneRank = given.LeaderZones.IndexOf(given.Zone);
         return WithTimeouts(given) with
         {
@@ -70,10 +71,12 @@ internal static class SettingsLoader
             PeerTls = given.PeerTlsCertificate is null
                 ? null
                 : new TlsPaths(given.PeerTlsCertificate, given.PeerTlsKey!, given.PeerTlsCa),
+            // --insecure has no effect if no other machine can connect.
             IsInsecure = given.IsInsecure && !(peerListen.IsLoopback && isOnLoopback),
         };
     }
 
+    /// <summary>Parses the entries of <c>--cluster</c>, and sorts them by name.</summary>
     private static ImmutableArray<InitialMember> InitialMembers(FlagSet flags, ImmutableArray<string> entries)
     {
         if (entries.Length > ServerSettings.MaxInitialMembers)
@@ -399,6 +402,7 @@ internal static class SettingsLoader
                 .Distinct(),
         ];
 
+    /// <summary>The address in <c>--peer-listen</c>, or else this node's in <c>--cluster</c>, or the default.</summary>
     private static HostPort PeerListen(FlagSet flags, string given, InitialMember? own, bool mayBePublic)
     {
         string text = given.Length > 0 ? given : own?.PeerAddress ?? DefaultPeerListen;

@@ -80,10 +80,13 @@ internal static class CertificateChecks
     )
     {
         X509Certificate2 own = credentials.Certificate.TargetCertificate;
+
+        // A certificate without this extension may be used for anything.
         bool mayServe = own
             .Extensions.OfType<X509EnhancedKeyUsageExtension>()
             .All(usage => usage.EnhancedKeyUsages[ServerAuth.Value!] is not null);
         X509Certificate2? old = current?.Certificate.TargetCertificate;
+
         // The root CA that clients presumably trust. If another CA has issued the new certificate, clients need that
         // CA's certificate too.
         string? knownRoot = current?.Certificate.IntermediateCertificates.LastOrDefault()?.Issuer
@@ -100,6 +103,7 @@ internal static class CertificateChecks
             mayServe ? null : "lacks the extended key usage serverAuth: ask for a server certificate",
             CheckKey(own),
             CheckIssuers(credentials),
+            // This node does not know which CAs its clients trust, so an unknown CA is no fault.
             DescribeFaults(ChainFaults(credentials, TrustAnchors.PolicyFor([])) & ~TrustAnchors.UnknownCa),
             becameSelfSigned ? "is self-signed, unlike the one in use: if clients trust it, restart the node" : null,
             lacksChain

@@ -84,6 +84,7 @@ internal sealed record TlsCredentials(SslStreamCertificateContext Certificate, X
             return $"The certificate for {purpose} is not valid until {own.NotBefore:u}, according to this machine's clock";
         }
 
+        // If both the CA and the certificate are about to expire, name the one that expires first.
         if (CaValidity is { } ca && ca.IsEnding(now) && (ca.NotAfter <= own.NotAfter || !own.IsEnding(now)))
         {
             return $"The CA for {purpose} {ca.DescribeEnd(now)}";

@@ -54,6 +54,7 @@ internal sealed class TlsFiles : IDisposable
         ILogger log
     )
     {
+        // Connections outlive their CA for a moment, so that the other nodes can reload their files too.
         Trust = new CaTrustMonitor(grace: 2 * ReloadInterval, supervisor);
         _findFaults = findFaults;
         _paths = paths;
@@ -140,7 +141,7 @@ internal sealed class TlsFiles : IDisposable
             WarnBeforeExpiry();
             PemTexts? before = _seen;
 
-            // Clear this first: if Read throws because a file is gone, the files count as changed when it returns.
+            // Clear this first: if Read throws because a file is gone, the files count as changed once it is back.
             _seen = null;
             _seen = PemTexts.Read(_paths);
             if (_seen == before && DateTime.UtcNow < _retryAt)
@@ -186,6 +187,7 @@ internal sealed class TlsFiles : IDisposable
         }
     }
 
+    /// <summary>Refuses a certificate because of its dates. One that is not valid yet is tried again later.</summary>
     private void CheckDates(TlsCredentials next)
     {
         DateTime notBefore = next.Certificate.TargetCertificate.NotBefore.ToUniversalTime();
@@ -195,6 +197,7 @@ internal sealed class TlsFiles : IDisposable
             throw new CryptographicException($"It is not valid until {notBefore:u}, and will be used from then on");
         }
 
+        // An expired certificate is still accepted if the one in use has expired no later.
         if (next.NotAfter < DateTime.UtcNow && next.NotAfter < Current.NotAfter)
         {
             throw new CryptographicException($"It expired at {next.NotAfter:u}");

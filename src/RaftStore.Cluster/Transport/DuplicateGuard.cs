@@ -6,6 +6,11 @@ namespace RaftStore.Cluster.Transport;
 /// Accepts only one process for each member. Two processes with copies of one data directory would vote and acknowledge
 /// entries independently, and acknowledged writes could be lost. This class opens no connections itself. Thread-safe.
 /// </summary>
+/// <remarks>
+/// The guard remembers the accepted process of each member. When another process shakes hands, the guard probes the
+/// address of the accepted one. If a different process than the newcomer responds there, the newcomer is a duplicate,
+/// and is refused for good. Otherwise the member has restarted or moved, and the newcomer takes its place.
+/// </remarks>
 /// <param name="probe">
 /// Asks for a member at an address, and may block. Returns null if the member does not respond there.
 /// </param>
@@ -74,6 +79,8 @@ internal sealed class DuplicateGuard(
                 throw Refuse(member, newcomer, known.Peer);
             }
 
+            // No probe is needed for the same process, or for a plain restart: the same address, and no connection
+            // left.
             first = AcceptedFor(member);
             if (first.IsSame(newcomer) || (contact == PeerContact.None && first.HasAddressOf(newcomer)))
             {
@@ -103,6 +110,7 @@ internal sealed class DuplicateGuard(
             PeerProcess current = AcceptedFor(member);
             bool mayStillRun =
                 responder is null && contact == PeerContact.Incoming && current.IsOtherIncarnation(newcomer);
+
             // Another handshake may have accepted a third process during the probe.
             bool isOvertaken = current.Incarnation != first.Incarnation && !current.IsSame(newcomer);
             if (mayStillRun || isOvertaken)
@@ -199,6 +207,7 @@ internal sealed class DuplicateGuard(
 
     private sealed record Refusal(NodeId Member, PeerProcess Process, DuplicateProcess Peer, long Timestamp)
     {
+        // The incarnations must be equal even if one is unknown. If both are unknown, the addresses decide.
         public bool IsOf(Member member, PeerProcess process) =>
             Member == member.Id && Process.Incarnation == process.Incarnation && Process.IsSame(process);
     }

@@ -12,7 +12,7 @@ namespace RaftStore.Cluster.Transport;
 /// </remarks>
 /// <param name="deliver">Receives a frame. Returns null if the frame is valid, and an error message otherwise.</param>
 /// <param name="maxLengthBytes">The longest frame accepted.</param>
-/// <param name="memory">A limit for long frames, shared with other connections; null for no such limit.</param>
+/// <param name="memory">A limit for long frames that all non-members share; null for a member.</param>
 internal sealed class FrameSplitter(
     Func<ReadOnlyMemory<byte>, string?> deliver,
     int maxLengthBytes = PeerFrames.MaxLengthBytes,
@@ -50,7 +50,7 @@ internal sealed class FrameSplitter(
     // The buffer of an unfinished long frame, or null; its bytes so far; and its declared length.
     private byte[]? _longFrame;
     private int _longFrameFilled;
-    private int _longFrameLength;
+    private int _declaredLength;
 
     // What the long frame has taken from the shared memory limit.
     private long _reservedBytes;
@@ -97,7 +97,7 @@ internal sealed class FrameSplitter(
             return null;
         }
 
-        if (_longFrameFilled < _longFrameLength)
+        if (_longFrameFilled < _declaredLength)
         {
             return Grow(_longFrame);
         }
@@ -115,7 +115,7 @@ internal sealed class FrameSplitter(
     /// <returns>An error message, or null.</returns>
     private string? Grow(byte[] full)
     {
-        int more = Math.Min(full.Length, _longFrameLength - full.Length);
+        int more = Math.Min(full.Length, _declaredLength - full.Length);
         if (memory?.TryTake(more) == false)
         {
             return "nodes that are not members here are sending too many long frames";
@@ -151,11 +151,12 @@ internal sealed class FrameSplitter(
                 return "the frame's length is out of range";
             }
 
+            // An incomplete frame waits in the chunk if it is short, and otherwise moves to a buffer of its own.
             if (length > bytes.Length)
             {
                 if (length > MaxSharedFrameBytes)
                 {
-                    _longFrameLength = length;
+                    _declaredLength = length;
                     _longFrame = GC.AllocateUninitializedArray<byte>(Math.Min(length, MaxFirstBytes));
                     bytes.Span.CopyTo(_longFrame);
                     _longFrameFilled = bytes.Length;

@@ -9,10 +9,17 @@ namespace RaftStore.Cluster.Transport;
 /// when the connection is lost. <see cref="Send"/> never blocks.
 /// </summary>
 /// <remarks>
+/// <para>
+/// The thread repeats three steps: connect, send until the connection is lost, and wait for a backoff. Frames are
+/// dropped while there is no connection, and so is the queue of a lost one. Other threads never connect or reconnect:
+/// they set a flag, and wake the thread.
+/// </para>
+/// <para>
 /// If nothing is queued, the caller's thread sends a short frame directly. Any bytes that the kernel does not accept at
 /// once are queued. A direct send saves a thread wake-up. All other frames are queued, and the channel's thread sends
 /// them in batches. On two cores, a 300-byte round trip over loopback takes 18–23 µs of CPU time with direct sends.
 /// Queuing every frame raises the CPU time to 38–43 µs.
+/// </para>
 /// </remarks>
 /// <param name="peer">The member to reach.</param>
 /// <param name="findAddresses">
@@ -35,7 +42,7 @@ internal sealed class OutgoingConnection(
 
     // The buffers of the next send: one list for direct sends, and one for the channel's thread.
     private readonly List<ArraySegment<byte>> _directPieces = new(PeerSocket.MaxGather);
-    private readonly List<ArraySegment<byte>> _pieces = new(PeerSocket.MaxGather);
+    private readonly List<ArraySegment<byte>> _threadPieces = new(PeerSocket.MaxGather);
 
     private readonly PeerDialer _dialer = new(self, peer, channel, statusOf, setting);
     private readonly PeerLimits _limits = setting.Limits;
@@ -44,10 +51,10 @@ internal sealed class OutgoingConnection(
 
     // Guarded by _gate. The socket is set after the handshake, and cleared when the connection closes.
     private PeerSocket? _socket;
-    private bool _isSending; // true while only the channel's thread may send
-    private bool _isBroken;
+    private bool _isThreadSending; // true while only the channel's thread may send
+    private bool _isBroken; // the connection has failed, and the thread has to replace it
     private bool _isStopped;
-    private bool _isProbeRequested;
+    private bool _isProbeRequested; // the thread has to check its socket, or to shorten its backoff
 
     /// <summary>
     /// The IP address and port at which the peer last accepted this channel; null if it never has. Any thread may read
@@ -77,7 +84,7 @@ internal sealed class OutgoingConnection(
             Job.PeerSender,
             $"to {peer.Name} {channel}",
             Run,
-            _ => GiveUp("an unexpected error"),
+            _ => CloseAndReport("an unexpected error"),
             PeerLimits.StackBytes
         );
 
@@ -93,23 +100,27 @@ internal sealed class OutgoingConnection(
                 return false;
             }
 
-            bool sendsDirectly = _queue.Count == 1 && !_isSending && frame.LengthBytes <= _limits.MaxDirectBytes;
+            bool isOnlyFrame = _queue.Count == 1;
+            bool sendsDirectly = isOnlyFrame && !_isThreadSending && frame.LengthBytes <= _limits.MaxDirectBytes;
             if (sendsDirectly)
             {
                 _queue.Gather(_directPieces);
-                _queue.Advance(_socket.TrySend(_directPieces, out _isBroken));
+                int sent = _socket.TrySend(_directPieces, out bool broke);
+                _isBroken = broke;
+                _queue.Advance(sent);
                 if (_queue.Count == 0 && !_isBroken)
                 {
                     return true;
                 }
             }
 
-            if (_isSending)
+            // The rest is up to the channel's thread. If that is sending already, it goes on until the queue is empty.
+            if (_isThreadSending)
             {
                 return true;
             }
 
-            _isSending = true;
+            _isThreadSending = true;
         }
 
         _wake.Set();
@@ -176,13 +187,16 @@ internal sealed class OutgoingConnection(
     private void Run()
     {
         Backoff delay = new(_limits.RedialMinMs, _limits.RedialMaxMs, Random.Shared.NextDouble);
-        int attempt = 0;
+        int failures = 0;
         while (!IsStopped)
         {
             IReadOnlyList<string> addresses = findAddresses();
-            string address = addresses[attempt++ % addresses.Count];
+
+            // Only a failed attempt moves on to the next address. After a lost connection, the same one is tried first.
+            string address = addresses[failures % addresses.Count];
             if (TryConnect(address) is not { } socket)
             {
+                failures++;
                 WaitToRedial(delay.Next());
                 continue;
             }
@@ -193,15 +207,14 @@ internal sealed class OutgoingConnection(
             string why = SendUntilLost(socket, address);
 
             // Always reset the control channel's backoff. If the backoff kept growing, a few broken connections could
-            // delay heartbeats long enough to trigger an election.
+            // delay heartbeats long enough to trigger an election. The other channels reset theirs only after a
+            // connection that has lasted.
             if (channel == PeerChannel.Control || Environment.TickCount64 - connectedMs > _limits.RedialMaxMs)
             {
                 delay.Reset();
             }
 
-            // Start with the address that responded last time.
-            attempt--;
-            GiveUp(why);
+            CloseAndReport(why);
             WaitToRedial(delay.Next());
         }
     }
@@ -221,8 +234,55 @@ internal sealed class OutgoingConnection(
             LastAddress = socket.Target!.ToString();
             _isBroken = false;
             _isProbeRequested = false;
-            _isSending = false;
+            _isThreadSending = false;
             return socket;
+        }
+    }
+
+    /// <summary>Sends until the connection ends.</summary>
+    /// <returns>Why the connection ended.</returns>
+    private string SendUntilLost(PeerSocket socket, string address)
+    {
+        while (true)
+        {
+            bool isKeepAliveDue = !_wake.WaitOne(_limits.KeepAliveMs);
+            lock (_gate)
+            {
+                bool mustCheckSocket = _isProbeRequested || isKeepAliveDue;
+                _isProbeRequested = false;
+                if (_isStopped)
+                {
+                    return "this node is stopping";
+                }
+
+                if (_isBroken || (mustCheckSocket && socket.IsOverForSender()))
+                {
+                    return "the other side closed it";
+                }
+
+                if (isKeepAliveDue && _queue.Count == 0)
+                {
+                    _queue.TryAdd(new PeerFrame(FrameSplitter.KeepAlive, []));
+                }
+
+                _isThreadSending = _queue.Count > 0;
+                _queue.Gather(_threadPieces);
+            }
+
+            if (_threadPieces.Count > 0 && Drain(socket) is { } why)
+            {
+                return why;
+            }
+
+            if (!_dialer.HasNewCertificates(address))
+            {
+                continue;
+            }
+
+            if (ReconnectWithNewCertificates(ref socket, address) is { } failure)
+            {
+                return failure;
+            }
         }
     }
 
@@ -231,13 +291,15 @@ internal sealed class OutgoingConnection(
     /// the queue until the peer has read all data from the old connection.
     /// </summary>
     /// <returns>Why the connection ended, or null.</returns>
-    private string? Renew(ref PeerSocket socket, string address)
+    private string? ReconnectWithNewCertificates(ref PeerSocket socket, string address)
     {
         lock (_gate)
         {
-            _isSending = true;
+            _isThreadSending = true;
+
+            // Drain needs something to send.
             _queue.TryAdd(new PeerFrame(FrameSplitter.KeepAlive, []));
-            _queue.Gather(_pieces);
+            _queue.Gather(_threadPieces);
         }
 
         if (
@@ -251,64 +313,25 @@ internal sealed class OutgoingConnection(
 
         socket.Dispose();
         socket = next;
+
+        // Send the frames that were queued meanwhile.
         _wake.Set();
         return null;
     }
 
-    /// <summary>Sends until the connection ends.</summary>
-    /// <returns>Why the connection ended.</returns>
-    private string SendUntilLost(PeerSocket socket, string address)
-    {
-        while (true)
-        {
-            bool wasWoken = _wake.WaitOne(_limits.KeepAliveMs);
-            lock (_gate)
-            {
-                bool mustCheckSocket = _isProbeRequested || !wasWoken;
-                _isProbeRequested = false;
-                if (_isStopped)
-                {
-                    return "this node is stopping";
-                }
-
-                if (_isBroken || (mustCheckSocket && socket.IsOverForSender()))
-                {
-                    return "the other side closed it";
-                }
-
-                if (!wasWoken && _queue.Count == 0)
-                {
-                    _queue.TryAdd(new PeerFrame(FrameSplitter.KeepAlive, []));
-                }
-
-                _isSending = _queue.Count > 0;
-                _queue.Gather(_pieces);
-            }
-
-            if (_pieces.Count > 0 && Drain(socket) is { } why)
-            {
-                return why;
-            }
-
-            if (_dialer.HasNewCertificates(address) && Renew(ref socket, address) is { } failure)
-            {
-                return failure;
-            }
-        }
-    }
-
     /// <summary>
-    /// Sends until the queue is empty. No other thread sends meanwhile, because <see cref="_isSending"/> is set.
+    /// Sends until the queue is empty. The caller has gathered the first pieces, and has set
+    /// <see cref="_isThreadSending"/>, so that no other thread sends meanwhile.
     /// </summary>
     /// <param name="staysSending">
-    /// True to keep other threads from sending after this method returns, by leaving <see cref="_isSending"/> set.
+    /// True to leave <see cref="_isThreadSending"/> set, so that other threads still do not send afterwards.
     /// </param>
     /// <returns>Why the connection ended, or null.</returns>
     private string? Drain(PeerSocket socket, bool staysSending = false)
     {
         while (true)
         {
-            int sent = socket.TrySend(_pieces, out bool broke);
+            int sent = socket.TrySend(_threadPieces, out bool broke);
             if (broke)
             {
                 return "sending failed";
@@ -336,17 +359,17 @@ internal sealed class OutgoingConnection(
 
                 if (_queue.Count == 0)
                 {
-                    _isSending = staysSending;
+                    _isThreadSending = staysSending;
                     return null;
                 }
 
-                _queue.Gather(_pieces);
+                _queue.Gather(_threadPieces);
             }
         }
     }
 
     /// <summary>Closes the current connection, drops the queued frames, and reports the loss.</summary>
-    private void GiveUp(string why)
+    private void CloseAndReport(string why)
     {
         PeerSocket? socket;
         int dropped;
@@ -395,6 +418,7 @@ internal sealed class OutgoingConnection(
                 }
             }
 
+            // Wake up at the minimum backoff too, in case a probe was requested before it.
             int untilMs = waitedMs < _limits.RedialMinMs ? Math.Min(_limits.RedialMinMs, delayMs) : delayMs;
             _wake.WaitOne(untilMs - waitedMs);
         }

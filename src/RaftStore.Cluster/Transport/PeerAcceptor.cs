@@ -64,7 +64,7 @@ internal sealed class PeerAcceptor(
     private readonly LogThrottle _refusals = new(intervalMs: 10_000);
 
     private PeerTransport? _transport;
-    private MemberCertificateCheck? _members;
+    private MemberCertificateCheck? _memberCheck;
     private IBootstrapHandler? _bootstrap;
     private int _bootstrapConnections;
 
@@ -86,7 +86,7 @@ internal sealed class PeerAcceptor(
     /// </summary>
     public void Open(PeerTransport transport)
     {
-        _members = new MemberCertificateCheck(transport, sockets, limits);
+        _memberCheck = new MemberCertificateCheck(transport, sockets, limits);
         Volatile.Write(ref _transport, transport);
     }
 
@@ -108,6 +108,8 @@ internal sealed class PeerAcceptor(
             IBootstrapHandler? bootstrap = Bootstrap;
             HandshakeResponse response = Respond(socket, request, transport, bootstrap);
             socket.SendAll(HandshakeFrames.Encode(response), limits.HandshakeTimeoutMs);
+
+            // A probe ends with its response. A refusal during the bootstrap is normal, so it is not counted or logged.
             if (response.Refusal == HandshakeRefusal.Forming || request.Channel == HandshakeChannel.Probe)
             {
                 return;
@@ -119,7 +121,7 @@ internal sealed class PeerAcceptor(
             )
             {
                 // The sender has an outdated member list, and mistakes this node for a former member with the same name
-                // or address.
+                // or address. That is not worth a warning.
                 sockets.Meter.CountHandshakeRefused();
                 return;
             }
@@ -266,7 +268,7 @@ internal sealed class PeerAcceptor(
     {
         // During the bootstrap, members have no ids, so look up the sender by name. Once the cluster is formed, look up
         // the sender by both id and name, because a new member can reuse a name.
-        Member? known = transport is null ? null : _members!.FindKnown(request);
+        Member? known = transport is null ? null : _memberCheck!.FindKnown(request);
         string? address =
             request.Channel == HandshakeChannel.Bootstrap
                 ? bootstrap?.AddressOf(request.SenderName)
@@ -285,13 +287,15 @@ internal sealed class PeerAcceptor(
                 transport.NoteOlderCopy(known.Id, new PeerProcess(request.Incarnation, request.PeerAddress));
             }
 
+            // Only a member is told the member list. It asks in order to check a peer that it does not know yet.
             return response with
             {
                 Members = known is null ? null : ConfigurationCodec.Encode(transport!.Newest),
             };
         }
 
-        return known is null && !_members!.Admits(socket, request)
+        // An unknown sender may have joined while this node was down, so the other members are asked about it.
+        return known is null && !_memberCheck!.Admits(socket, request)
             ? HandshakeRules.RefuseUnlisted(request, self)
             : Admit(request, response, transport!, socket.Remote);
     }

@@ -23,7 +23,9 @@ internal sealed class PeerDialer(
     /// </summary>
     private const int TrialPauseMs = 5000;
 
+    /// <summary>The certificates with which the current connection was opened.</summary>
     private TlsCredentials? _credentials;
+
     private long _nextTrialMs;
     private string? _lastError;
 
@@ -68,6 +70,7 @@ internal sealed class PeerDialer(
                 socket,
                 request,
                 setting.Limits.HandshakeTimeoutMs,
+                // The response to a probe includes the member list.
                 request.Channel == HandshakeChannel.Probe
                     ? MemberCertificateCheck.MaxResponseBytes
                     : HandshakeFrames.MaxRequestBytes
@@ -78,6 +81,8 @@ internal sealed class PeerDialer(
             }
 
             HandshakeRules.CheckResponse(response, request);
+
+            // This throws if the responding process is a duplicate of the peer.
             setting.Admit(peer.Id, new PeerProcess(response.Incarnation, address), socket.Remote);
             setting.Accepted(peer.Id, response);
             _lastError = null;

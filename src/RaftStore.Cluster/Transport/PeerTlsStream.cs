@@ -28,18 +28,19 @@ internal sealed class PeerTlsStream : IDisposable
     private readonly SslStream _stream;
 
     /// <summary>
-    /// Encrypted bytes that wait to be sent. The kernel has accepted the first <see cref="_heldSent"/>.
+    /// Encrypted bytes that wait to be sent. The kernel has accepted the first <see cref="_encryptedSent"/>.
     /// </summary>
-    private readonly ArrayBufferWriter<byte> _held = new();
+    private readonly ArrayBufferWriter<byte> _encrypted = new();
 
     /// <summary>Collects the plaintext of one <see cref="TrySend"/>.</summary>
-    private byte[]? _piece;
+    private byte[]? _plaintext;
 
-    private int _heldSent;
+    private int _encryptedSent;
 
     /// <summary>How many plaintext bytes an incomplete send has encrypted; 0 if no send is incomplete.</summary>
     private int _pendingPlainBytes;
 
+    /// <summary>The timeout of the current read. <see cref="SslStream"/> cannot pass it to the inner stream.</summary>
     private int _timeoutMs;
 
     /// <summary>
@@ -78,6 +79,7 @@ internal sealed class PeerTlsStream : IDisposable
                     {
                         ServerCertificateContext = credentials.Certificate,
                         ClientCertificateRequired = true,
+                        // A resumed session would lack the other side's intermediate CAs.
                         AllowTlsResume = false,
                         CertificateChainPolicy = CertificateChecks.PeerPolicy(credentials),
                         EnabledSslProtocols = SslProtocols.Tls12 | SslProtocols.Tls13,
@@ -96,7 +98,7 @@ internal sealed class PeerTlsStream : IDisposable
                 );
             }
 
-            SendHeld(timeoutMs);
+            SendEncrypted(timeoutMs);
             _handshakeEndMs = null;
         }
         catch (Exception e) when (e is not (SocketException or ObjectDisposedException or OutOfMemoryException))
@@ -140,7 +142,7 @@ internal sealed class PeerTlsStream : IDisposable
             throw new SocketException((int)SocketError.ConnectionReset);
         }
 
-        SendHeld(timeoutMs);
+        SendEncrypted(timeoutMs);
     }
 
     /// <summary>
@@ -148,17 +150,18 @@ internal sealed class PeerTlsStream : IDisposable
     /// </summary>
     public int TrySend(IList<ArraySegment<byte>> pieces, out bool broke)
     {
+        // Encrypt new bytes, unless this call retries an incomplete send.
         if (_pendingPlainBytes == 0)
         {
-            _piece ??= new byte[MaxPieceBytes];
+            _plaintext ??= new byte[MaxPieceBytes];
             foreach (ArraySegment<byte> piece in pieces)
             {
-                int count = Math.Min(piece.Count, _piece.Length - _pendingPlainBytes);
-                piece.AsSpan(0, count).CopyTo(_piece.AsSpan(_pendingPlainBytes));
+                int count = Math.Min(piece.Count, _plaintext.Length - _pendingPlainBytes);
+                piece.AsSpan(0, count).CopyTo(_plaintext.AsSpan(_pendingPlainBytes));
                 _pendingPlainBytes += count;
             }
 
-            if (!TryEncrypt(_piece.AsSpan(0, _pendingPlainBytes)))
+            if (!TryEncrypt(_plaintext.AsSpan(0, _pendingPlainBytes)))
             {
                 _pendingPlainBytes = 0;
                 broke = true;
@@ -166,15 +169,15 @@ internal sealed class PeerTlsStream : IDisposable
             }
         }
 
-        _heldSent += _socket.TrySendPlain(_held.WrittenMemory[_heldSent..], out broke);
-        if (broke || _heldSent < _held.WrittenCount)
+        _encryptedSent += _socket.TrySendPlain(_encrypted.WrittenMemory[_encryptedSent..], out broke);
+        if (broke || _encryptedSent < _encrypted.WrittenCount)
         {
             return 0;
         }
 
         int sent = _pendingPlainBytes;
         _pendingPlainBytes = 0;
-        ForgetHeld();
+        ClearEncrypted();
         return sent;
     }
 
@@ -210,16 +213,16 @@ internal sealed class PeerTlsStream : IDisposable
         return why is null ? null : $"the certificate {certificate.Subject} {why}";
     }
 
-    private void SendHeld(int timeoutMs)
+    private void SendEncrypted(int timeoutMs)
     {
-        _socket.SendAllPlain(_held.WrittenSpan[_heldSent..], timeoutMs);
-        ForgetHeld();
+        _socket.SendAllPlain(_encrypted.WrittenSpan[_encryptedSent..], timeoutMs);
+        ClearEncrypted();
     }
 
-    private void ForgetHeld()
+    private void ClearEncrypted()
     {
-        _held.ResetWrittenCount();
-        _heldSent = 0;
+        _encrypted.ResetWrittenCount();
+        _encryptedSent = 0;
     }
 
     /// <summary>Thrown when the peer sends nothing before the read times out.</summary>
@@ -232,7 +235,7 @@ internal sealed class PeerTlsStream : IDisposable
         {
             // During the handshake, flush the buffered bytes before reading, because the other side is waiting for
             // them.
-            tls.SendHeld(tls._timeoutMs);
+            tls.SendEncrypted(tls._timeoutMs);
             int? leftMs = (int?)(tls._handshakeEndMs - Environment.TickCount64);
             if (leftMs is <= 0)
             {
@@ -248,6 +251,6 @@ internal sealed class PeerTlsStream : IDisposable
             return count;
         }
 
-        public override void Write(ReadOnlySpan<byte> buffer) => tls._held.Write(buffer);
+        public override void Write(ReadOnlySpan<byte> buffer) => tls._encrypted.Write(buffer);
     }
 }

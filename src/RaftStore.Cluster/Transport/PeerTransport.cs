@@ -14,7 +14,9 @@ namespace RaftStore.Cluster.Transport;
 /// therefore keep both connections, one for each direction. The incoming and the outgoing connection can fail
 /// independently. The transport takes its member list from the Raft configuration. A removed member stays connected for
 /// a while, so that it learns of its removal. The transport also accepts an unknown node of the same cluster, which may
-/// be a new member that is not in this node's log yet (see <see cref="MemberCertificateCheck"/>).
+/// be a new member that is not in this node's log yet (see <see cref="MemberCertificateCheck"/>). Such a node is called
+/// a non-member. A <see cref="PeerLink"/> holds all connections with one peer: for each channel (control, bulk and
+/// snapshot), an outgoing and an incoming one.
 /// </remarks>
 internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposable
 {
@@ -135,6 +137,7 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
                 }
                 else if (!link.IsNonMember && link.LeftMs < 0)
                 {
+                    // The peer was removed. CloseUnneededLinks closes its link once it has lingered long enough.
                     link.LeftMs = Environment.TickCount64;
                 }
             }
@@ -225,7 +228,7 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
         {
             // If the peer's process ended, the outgoing connection is dead too. Check the outgoing connection now,
             // before a request has to wait for it.
-            ProbePeer(from.Id);
+            CheckOutgoing(from.Id);
             socket.Dispose();
             if (Forget(socket, from.Id, channel, events) is { } silent)
             {
@@ -239,9 +242,28 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
     private void ReceiveAll(PeerSocket socket, Member from, PeerChannel channel, PeerCallbacks events, bool isNonMember)
     {
         Peers.NoteCaller(from);
-        ProbePeer(from.Id);
+
+        // The peer is alive, and may have restarted. So reconnect to it now, without waiting for a backoff.
+        CheckOutgoing(from.Id);
         PeerLog.Accepted(_log, from.Name, from.Id, StatusOf(from.Id), channel, socket.Remote);
         NonMemberThrottle throttle = new();
+
+        string? Receive(ReadOnlyMemory<byte> frame)
+        {
+            throttle.Count();
+            return events.Receive(from.Id, channel, frame);
+        }
+
+        void ThrottleNonMember()
+        {
+            // Look the link up each time, because a non-member may turn out to be a member.
+            int waitMs = throttle.WaitMs(Environment.TickCount64);
+            if (waitMs > 0 && Links.GetValueOrDefault(from.Id) is { IsNonMember: true })
+            {
+                _stopped.WaitOne(waitMs);
+            }
+        }
+
         using FrameSplitter splitter = new(
             Receive,
             PeerLimits.MaxFrameBytes(channel),
@@ -256,21 +278,6 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
         else
         {
             PeerLog.Ended(_log, from.Name, from.Id, StatusOf(from.Id), channel, why);
-        }
-
-        string? Receive(ReadOnlyMemory<byte> frame)
-        {
-            throttle.Count();
-            return events.Receive(from.Id, channel, frame);
-        }
-
-        void ThrottleNonMember()
-        {
-            int waitMs = throttle.WaitMs(Environment.TickCount64);
-            if (waitMs > 0 && Links.GetValueOrDefault(from.Id) is { IsNonMember: true })
-            {
-                _stopped.WaitOne(waitMs);
-            }
         }
     }
 
@@ -366,12 +373,16 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
         PeerLog.Down(_log, link.Peer.Name, link.Peer.Id, address);
     }
 
+    /// <summary>Asks which process runs as a member at an address; null if none responds.</summary>
     private PeerProcess? FindProcess(Member member, string address) =>
         ProbeClient.TryAskMember(Self, member, address, _limits.ConnectTimeoutMs, _sockets) is { } response
             ? new PeerProcess(response.Incarnation, response.PeerAddress)
             : null;
 
-    /// <summary>Opens the channels to a node, or opens them again if its name has changed.</summary>
+    /// <summary>
+    /// Opens the channels to a node, or opens them again if its name has changed, because their handshakes name the
+    /// peer.
+    /// </summary>
     private void OpenChannels(Member peer, bool isNonMember)
     {
         PeerLink? old = _links.GetValueOrDefault(peer.Id);
@@ -506,7 +517,7 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
         }
     }
 
-    private void ProbePeer(NodeId peer) => Links.GetValueOrDefault(peer)?.ProbeOutgoing();
+    private void CheckOutgoing(NodeId peer) => Links.GetValueOrDefault(peer)?.ProbeOutgoing();
 
     private void LearnFrom(NodeId peer, HandshakeResponse response)
     {
@@ -515,6 +526,7 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
             bool hasRestarted = Peers.NoteResponse(peer, response);
             if (hasRestarted)
             {
+                // The previous process has ended. If it was the leader, a failover can begin at once.
                 _options!.Events.Down(peer);
             }
         }

@@ -72,8 +72,8 @@ internal static class ProbeClient
     }
 
     /// <summary>
-    /// Probes members at the same time, and ignores their responses. Returns after about the timeout, even if a
-    /// resolver hangs.
+    /// Tells members what the sender's identity says, such as <see cref="PeerIdentity.HasOlderCopy"/>. It probes them
+    /// at the same time, and ignores their responses. Returns after about the timeout, even if a resolver hangs.
     /// </summary>
     public static void TellAll(PeerIdentity sender, IEnumerable<Member> members, int timeoutMs, PeerSockets sockets)
     {

@@ -50,6 +50,8 @@ public sealed class ChangeArchiveReader
     public ChangeArchiveReader(Func<ReadOnlyMemory<byte>> readBlock)
     {
         _readBlock = readBlock;
+
+        // ChangeArchiveFormat shows the layout. FieldAt counts in fields of 8 bytes.
         ReadOnlySpan<byte> head = Read(ChangeArchiveFormat.HeaderBytes).Span;
         (uint format, uint records) = ChangeArchiveFormat.Unpack(head.FieldAt(1));
         if (!head.StartsWith(ChangeArchiveFormat.Magic))
@@ -165,6 +167,8 @@ public sealed class ChangeArchiveReader
             keyAndValue[(int)keyBytes..],
             attribution
         );
+
+        // The next change may belong to the same revision.
         _minNextRevision = revision;
         _changesLeft--;
         return true;

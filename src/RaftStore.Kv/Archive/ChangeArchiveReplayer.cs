@@ -16,6 +16,10 @@ namespace RaftStore.Kv.Archive;
 /// copy that was in force at the target. Lease renewals, locks and logins are not archived, so their state at the
 /// target is unknown. The replay therefore removes all locks and logins. Leases that have keys are renewed, and all
 /// other leases are removed. The replay compacts history as it goes, so it needs no more memory than a node.
+/// <para>
+/// The leaders' clocks cannot always tell whether a change lies before or after a target time. Such a change is "in
+/// doubt". The replay stops before the first one, and reads on only to report how far the doubt extends.
+/// </para>
 /// </remarks>
 public sealed class ChangeArchiveReplayer
 {
@@ -44,8 +48,8 @@ public sealed class ChangeArchiveReplayer
     // than the target time.
     private long _coveredRevision;
 
-    // The last revision that is known to lie before the target.
-    private long _appliedRevision;
+    // The revision of the last applied change, or at first the backup's. It is known to lie before the target.
+    private long _lastChangeRevision;
 
     /// <summary>Prepares a store for the replay. The replayer needs exclusive access to the store.</summary>
     /// <param name="target">Where to stop; at or after the store's state.</param>
@@ -56,7 +60,7 @@ public sealed class ChangeArchiveReplayer
         _target = target;
         _tablesIndex = _state.AppliedIndex;
         _coveredRevision = _state.Revision;
-        _appliedRevision = _state.Revision;
+        _lastChangeRevision = _state.Revision;
         _state.Tables.Get<LoginTable>().Clear();
 
         // The replay does not advance cluster time, so the backup's clocks would misplace the replayed revisions.
@@ -67,6 +71,7 @@ public sealed class ChangeArchiveReplayer
             RemoveIfUnused(lease.Id);
         }
 
+        // An empty entry makes these changes visible to readers.
         BeginRevision(_state.Revision + 1);
         EndRevision(publishes: true);
     }
@@ -88,6 +93,9 @@ public sealed class ChangeArchiveReplayer
             foreach (ChangeArchiveReader list in _laterTables)
             {
                 TableChange[] changes = [.. UnappliedTableChanges(list)];
+
+                // A list's first table change stands for all earlier ones, whose positions are unknown. Those matter
+                // only if the store lacks them, and no list before this one names them.
                 bool hasUnknownChanges = list == _laterTables[0] && list.TableChanges[0].Index > _tablesIndex;
                 if (hasUnknownChanges || Array.Exists(changes, change => OrderOf(change, list) != ReplayOrder.After))
                 {
@@ -134,7 +142,9 @@ public sealed class ChangeArchiveReplayer
         long lastReached = next is { } unapplied ? unapplied.Revision - 1 : header.Revision;
         long end = Math.Min(lastReached, _target.Revision);
         _coveredRevision = Math.Max(_coveredRevision, end);
-        // A bump to 0 keeps the store's revision, and only compacts history.
+
+        // Such revisions have no time of their own, so the store takes them only if the whole list lies before the
+        // target time. A bump to 0 keeps the store's revision, and only compacts history.
         _state.BumpRevision(header.TimeMs <= _target.TimeMs ? end : 0);
         UseTablesUpToTarget(changes);
         RulesVersionTable.RequireRules(_state.Tables, hasKeys: _state.Totals.Versions > 0);
@@ -187,10 +197,12 @@ public sealed class ChangeArchiveReplayer
     /// <returns>The first change that was not applied; null at the end of the list.</returns>
     private ArchivedChange? ApplyUpToTarget(ChangeArchiveReader changes)
     {
-        long known = _state.Revision;
+        // The list may begin with changes that the store has already.
+        long revisionAtStart = _state.Revision;
         while (changes.TryRead(out ArchivedChange change))
         {
-            if (change.Revision > _state.Revision)
+            bool beginsRevision = change.Revision > _state.Revision;
+            if (beginsRevision)
             {
                 if (_target.OrderOf(change) != ReplayOrder.Before)
                 {
@@ -205,11 +217,11 @@ public sealed class ChangeArchiveReplayer
                     UseTables(changes);
                 }
 
-                _appliedRevision = change.Revision;
+                _lastChangeRevision = change.Revision;
                 BeginRevision(change.Revision);
             }
 
-            if (change.Revision > known)
+            if (change.Revision > revisionAtStart)
             {
                 Apply(change);
             }
@@ -228,11 +240,8 @@ public sealed class ChangeArchiveReplayer
     {
         ArchivedChange change = first.GetValueOrDefault();
         bool isDated = true;
-        for (
-            bool hasChange = first is not null || changes.TryRead(out change);
-            hasChange;
-            hasChange = changes.TryRead(out change)
-        )
+        bool hasChange = first is not null || changes.TryRead(out change);
+        while (hasChange)
         {
             if (change.Revision > (KeysInDoubt?.Last ?? _state.Revision))
             {
@@ -245,10 +254,12 @@ public sealed class ChangeArchiveReplayer
                 KeysInDoubt = (_coveredRevision, change.Revision);
                 isDated = change.Attribution.IsKnown;
             }
+
+            hasChange = changes.TryRead(out change);
         }
 
-        // A change without a time is never known to be later than the target, so name only those up to the first list
-        // that was written after it.
+        // A change without a time is never known to be later than the target, so the doubt would spread over the rest
+        // of the archive. Let it end with this list, which was written after the target.
         return isDated;
     }
 
@@ -262,7 +273,7 @@ public sealed class ChangeArchiveReplayer
     /// </summary>
     private ReplayOrder OrderOf(TableChange change, ChangeArchiveReader list)
     {
-        if (change.Revision < _appliedRevision)
+        if (change.Revision < _lastChangeRevision)
         {
             return ReplayOrder.Before;
         }
@@ -275,6 +286,10 @@ public sealed class ChangeArchiveReplayer
         return _target.OrderOf(change, list.Header.TimeMs);
     }
 
+    /// <summary>
+    /// Adds a list to those with later tables, and takes the newest tables that are known to lie before the target. An
+    /// earlier list is checked again, because the replay has moved on since.
+    /// </summary>
     private void UseTablesUpToTarget(ChangeArchiveReader changes)
     {
         if (changes.Header.AppliedIndex <= _tablesIndex)

@@ -53,13 +53,6 @@ public static class ChangeArchiveWriter
             view,
             previous
         );
-        do
-        {
-            CopyBatch();
-            target.Write(batch.WrittenSpan);
-            yield return batch.WrittenCount;
-            batch.ResetWrittenCount();
-        } while (position < view.ChangeCount);
 
         void CopyBatch()
         {
@@ -75,6 +68,15 @@ public static class ChangeArchiveWriter
                 );
             }
         }
+
+        // The first batch also holds the header, so it is written even if there are no changes.
+        do
+        {
+            CopyBatch();
+            target.Write(batch.WrittenSpan);
+            yield return batch.WrittenCount;
+            batch.ResetWrittenCount();
+        } while (position < view.ChangeCount);
     }
 
     private static void WriteHeader(

@@ -12,13 +12,19 @@ internal enum ReplayOrder
 }
 
 /// <summary>Where a replay of archived changes stops: at the end, at a revision, or at a time. Immutable.</summary>
-/// <remarks>A time is located by the leaders' clocks, as for a read of the past (ADR 41).</remarks>
+/// <remarks>
+/// A time of day is located by the leaders' clocks, as for a read of the past (ADR 41). Those clocks may have been
+/// wrong, so <see cref="ClockHistory"/> turns the time into a span of cluster time, which never goes back. The order of
+/// a change within that span is unknown. A change is "dated" if its attribution holds a leader's time of day.
+/// </remarks>
 public sealed class ReplayTarget
 {
     // For a target time: the revisions and cluster times between which it lies, and the cluster times at which the
     // clock periods just before and after it began (see ClockHistory).
     private readonly ClockBounds _bounds;
     private readonly (long FromMs, long UntilMs) _period;
+
+    // The clocks say nothing about revisions before this one.
     private readonly long _firstDatedRevision = long.MaxValue;
 
     // Changes that are dated after this time cannot have been made yet.
@@ -32,6 +38,8 @@ public sealed class ReplayTarget
         _bounds = clocks.Locate(timeMs, lastClusterMs);
         _period = clocks.PeriodAt(timeMs);
         _firstDatedRevision = clocks.Periods is [var first, ..] ? first.FirstRevision : long.MaxValue;
+
+        // If the target itself lies in the future, no change is distrusted for its date.
         _futureMs = timeMs <= futureMs ? futureMs : long.MaxValue;
     }
 
@@ -81,6 +89,7 @@ public sealed class ReplayTarget
         }
 
         ReplayOrder order = OrderOf(change.Revision, change.TimeMs);
+
         // A change that is dated in the future comes from a clock that was ahead, so its time proves nothing.
         return
             order == ReplayOrder.After

@@ -95,7 +95,7 @@ public sealed record AuthIssuer(string Name, string Url) : AuthRecord(Name)
         }
     }
 
-    // The number is odd, because 0 stands for a credential without an issuer.
+    // The lowest bit is set so that the number is never 0, which stands for a credential without an issuer.
     private long IdOf(Action<IBufferWriter<byte>> writePart)
     {
         ArrayBufferWriter<byte> bytes = new();

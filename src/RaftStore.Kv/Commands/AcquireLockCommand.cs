@@ -171,6 +171,7 @@ public readonly record struct AcquireLockCommand(byte[] Name, string Owner, long
             return entry.Unchanged(KvStatus.KeyNotFound);
         }
 
+        // A full queue refuses a newcomer like one that does not want to wait.
         bool mayWait = Waits && (isQueued || state.Locks.QueueLength(Name) < LockIndex.MaxQueueLength);
         if (!mayWait && state.Locks.Holder(Name) is { } holder && holder.Lease != lease)
         {
@@ -227,6 +228,8 @@ public readonly record struct AcquireLockCommand(byte[] Name, string Owner, long
     {
         KvState state = entry.State;
         byte[] key = LockClaim.KeyOf(Name, lease);
+
+        // Built before the put, so that it has the revision at which this request found the claim.
         KvResult before = entry.Unchanged(KvStatus.Done);
         KeyVersion? existing = isQueued ? state.Versions.Find(key).Live : null;
         if (existing is null || (Value is not null && !existing.Value.Value.SequenceEqual(Value)))
@@ -259,7 +262,9 @@ public readonly record struct AcquireLockCommand(byte[] Name, string Owner, long
             return result;
         }
 
+        // Several requests share the claim now. Only the last of them may withdraw it, so record which one that is.
         state.SharedClaims.Set(claim.Stamp.CreateRevision, lease, state.AppliedIndex);
+
         // RequestOf reads this part.
         return result with { Parts = [before with { Version = state.AppliedIndex }] };
     }

@@ -70,6 +70,8 @@ internal sealed class ApplyContext(KvState state)
         HasCheckedQuota = false;
         Inline = ResultSizeBudget.Default;
         Meter.Reset(state.Limits.MaxRequestCost);
+
+        // The caller is anonymous until the entry names a credential.
         SetCaller(default);
         Result = Unchanged(KvStatus.Done);
     }
@@ -119,6 +121,7 @@ internal sealed class ApplyContext(KvState state)
             return Unchanged(query.Revision > state.Revision ? KvStatus.FutureRevision : KvStatus.AlreadyCompacted);
         }
 
+        // The budget is a struct that the read changes, so it has to be stored back.
         ResultSizeBudget budget = Inline;
         KvResult result = budget.Read(
             state.Versions,

@@ -83,6 +83,7 @@ internal sealed class ChangedKeys(int expectedPuts)
             return null;
         }
 
+        // Once sorted, equal keys are adjacent, and each delete can find its keys by a binary search.
         puts.Sort(static (left, right) => left.Key.Span.SequenceCompareTo(right.Key.Span));
         for (int i = 0; i < puts.Length; i++)
         {
@@ -132,7 +133,10 @@ internal sealed class ChangedKeys(int expectedPuts)
 
         private int Depth { get; } = (parent?.Depth ?? 0) + 1;
 
-        /// <summary>True if the two branches are mutually exclusive.</summary>
+        /// <summary>
+        /// True if the two branches are mutually exclusive: on the way up to their common ancestor, they pass through
+        /// the two different branches of one transaction.
+        /// </summary>
         internal bool Excludes(TransactionBranchNode other)
         {
             TransactionBranchNode own = this;

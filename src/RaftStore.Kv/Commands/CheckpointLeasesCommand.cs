@@ -63,8 +63,8 @@ public readonly record struct CheckpointLeasesCommand(IReadOnlyList<(long Id, lo
         {
             if (state.Leases.Find(id) is { IsRenewedInMemory: true } lease)
             {
-                // An overdue lease ends at this entry's time, so the leader can still expire earlier leases while this
-                // entry is pending.
+                // The age is capped at the TTL, so that no lease ends before this entry's time. The leader can then
+                // expire leases that end earlier while this entry is pending.
                 state.Leases.Checkpoint(lease, state.ClusterTimeMs - Math.Min(ageMs, lease.TtlMs));
             }
         }

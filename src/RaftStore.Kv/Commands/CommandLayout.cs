@@ -53,6 +53,8 @@ internal static class CommandLayout
     internal static byte[] EncodeKeyed(byte kind, ReadOnlySpan<byte> key, params ReadOnlySpan<long> numbers)
     {
         byte[] command = [.. EncodeNumbers(kind, numbers), .. key];
+
+        // The key's length takes the place of the count of numbers.
         BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(KeyBytesAt), key.Length);
         return command;
     }

@@ -156,6 +156,7 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
         return command;
     }
 
+    /// <summary>Deletes the keys lazily, one per yield, so that the apply thread can pause in between.</summary>
     private static IEnumerator Delete(KvState state, KvRange range, long count)
     {
         // Nothing else changes the index until the entry ends, so one cursor serves all keys.
@@ -165,13 +166,15 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
             at = at.SkipDead(ChangeId.Latest, direction: 1)
                 ?? throw new KvInvariantException("a range held fewer keys than were counted");
             state.Versions.Index.PrefetchAfter(at);
+
+            // The tombstone belongs right after the live version, so no lookup is needed.
             state.Delete(new KeyLookupResult(at with { Position = at.Position + 1 }, state.Versions[at.Slot.Address]));
             if (--count == 0)
             {
                 yield break;
             }
 
-            // The tombstone may have split the leaf.
+            // The tombstone may have split the leaf, and moved the cursor's slot into the next one.
             if (!at.HasSlot)
             {
                 at = new IndexCursor(at.Leaf.Next!, at.Position - at.Leaf.Count);

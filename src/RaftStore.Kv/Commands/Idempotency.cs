@@ -67,9 +67,14 @@ public static class Idempotency
         // evicts it and updates the session's SettledUpTo.
         IdempotencyKey key = new(state.Account, onceKey);
         IdempotencyRecord? found = state.Results.Find(key, forgottenMs);
-        bool isOpen =
-            SessionKey.Parse(onceKey) is not { } ofSession
-            || TryRenewSession(state, entry.Permissions, key.Account, ofSession, acknowledged);
+
+        // A retry renews its session too. A remembered result is returned even if the session has ended.
+        bool isOpen = true;
+        if (SessionKey.Parse(onceKey) is { } ofSession)
+        {
+            isOpen = TryRenewSession(state, entry.Permissions, key.Account, ofSession, acknowledged);
+        }
+
         if (found is { } known)
         {
             return known.Digest == digest ? known.ToResult() : entry.Unchanged(KvStatus.KeyReused);
@@ -85,6 +90,7 @@ public static class Idempotency
             return entry.Unchanged(KvStatus.TooManyKeys);
         }
 
+        // Execute runs later, and replaces the result that is returned here.
         entry.ContinueWith(Execute(entry, key, digest, execute));
         return entry.Result;
     }

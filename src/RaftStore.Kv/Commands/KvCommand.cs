@@ -68,15 +68,6 @@ public static class KvCommand
                 .. keys.Length > MaxDescribedKeys ? ["..."] : Array.Empty<string>(),
             ]
         );
-
-        static string Printable(ReadOnlySpan<byte> key) =>
-            string.Concat(
-                key[..Math.Min(key.Length, MaxDescribedKeyBytes)]
-                    .ToArray()
-                    .Select(part =>
-                        part is > 32 and < 127 and not (byte)'%' ? $"{(char)part}" : $"%{Convert.ToHexString([part])}"
-                    )
-            );
     }
 
     /// <summary>The number of the account that sent a valid command; 0 for none.</summary>
@@ -89,4 +80,13 @@ public static class KvCommand
     /// <summary>True if the command can take long to apply, because it may touch many keys.</summary>
     public static bool MayBeExpensive(ReadOnlySpan<byte> command) =>
         CommandRegistry.Find(command)?.MayBeExpensive(command) == true;
+
+    private static string Printable(ReadOnlySpan<byte> key) =>
+        string.Concat(
+            key[..Math.Min(key.Length, MaxDescribedKeyBytes)]
+                .ToArray()
+                .Select(part =>
+                    part is > 32 and < 127 and not (byte)'%' ? $"{(char)part}" : $"%{Convert.ToHexString([part])}"
+                )
+        );
 }

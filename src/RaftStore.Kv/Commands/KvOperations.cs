@@ -53,6 +53,7 @@ public sealed class KvOperations
     /// <summary>Adds a read. To read a single key, use <see cref="KvRange.Only"/>.</summary>
     public void Read(RangeQuery query)
     {
+        // The end may be one byte longer than a key, because the range of one key ends at that key plus a zero byte.
         if (
             query.Range.Start.Length <= HardLimits.MaxKeyBytes
             && (query.Range.End?.Length ?? 0) <= HardLimits.MaxKeyBytes + 1
@@ -117,6 +118,8 @@ public sealed class KvOperations
         where TCommand : IKvCommand, allows ref struct
     {
         ValueBytes = Math.Max(ValueBytes, command.ValueBytes);
+
+        // A bad key or value cannot be encoded, so leave the command out. HasValidKeys or ValueBytes tells the caller.
         if (!command.HasValidKeys || command.ValueBytes > HardLimits.MaxValueBytes)
         {
             HasValidKeys &= command.HasValidKeys;

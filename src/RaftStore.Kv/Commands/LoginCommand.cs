@@ -96,7 +96,10 @@ public readonly record struct LoginCommand(LoginSession Login, long NowMs) : ICo
         if (NowMs > 0 || logins.ExpiryOf(Login.Hash) > state.Attribution.TimeMs)
         {
             logins.RemoveExpired(NowMs, MaxRemovals);
-            bool isNew = logins.Remove(Login.Hash) != Login.Account;
+
+            // An extension replaces the login's record, and so needs no room for another.
+            long previousAccount = logins.Remove(Login.Hash);
+            bool isNew = previousAccount != Login.Account;
             int own = logins.CountOf(Login.Account);
             if (isNew && own >= LoginTable.GuaranteedCount && !HasCapacity(state, logins, own))
             {

@@ -202,14 +202,16 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
             : default;
 
     /// <inheritdoc/>
+    /// <remarks>With either flag, the put copies the stored value, which may be far longer than the command.</remarks>
     public static bool MayBeExpensive(ReadOnlySpan<byte> bytes) =>
         (bytes[2] & (KeepsValueFlag | CommandLayout.WantsPreviousFlag)) != 0;
 
     bool ICommand<PutCommand>.IsAllowed(AccountPermissions permissions, KvState? state)
     {
-        bool reveals = WantsPrevious || Condition.Kind != KvConditionKind.None;
+        // The previous item and the outcome of a condition both tell the caller about the key.
+        bool readsKey = WantsPrevious || Condition.Kind != KvConditionKind.None;
         return permissions.MayWrite(Key)
-            && (!reveals || permissions.MayRead(Key))
+            && (!readsKey || permissions.MayRead(Key))
             && (state is null || Lease.IsAllowed(permissions, state));
     }
 
@@ -238,6 +240,7 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
             return entry.Unchanged(status);
         }
 
+        // A transaction has checked the following three limits for all its puts together (HasCheckedQuota).
         // Check the prefix's quota first, so that a tenant's oversized put never marks the whole store as full.
         if (state.Quotas.Count > 0 && !entry.HasCheckedQuota && CheckQuotas(state, was) is { } exceeded)
         {

@@ -11,7 +11,8 @@ namespace RaftStore.Kv.Commands;
 /// </summary>
 /// <remarks>
 /// For each key, <c>target</c> is its version at the revision to return to, or null if it did not exist then.
-/// <c>current</c> is its newest version, which may be a tombstone.
+/// <c>current</c> is its newest version, which may be a tombstone. The caller passes each key to <see cref="Add"/>, may
+/// then run <see cref="CheckLostHistory"/>, and gets the verdict from <see cref="Finish"/>.
 /// </remarks>
 internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
 {
@@ -26,6 +27,9 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
         QuotaTable.InnermostFirst
     );
     private KvResult? _refusal;
+
+    // What the revert does to the store: the net growth of the live data, the size of the versions that it puts, and
+    // the growth of the history by replaced versions and tombstones.
     private long _growthBytes;
     private long _putBytes;
     private long _historyBytes;
@@ -141,6 +145,8 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
         long inside = -1;
         long outside = -2;
         int events = 0;
+
+        // Walk the history that would be pushed out. Only revisions after "to", up to "unchangedSince", are undone.
         foreach (KeyVersion lost in _state.EventsToDrop(_state.HistoryBytes + _historyBytes - HistoryRoomBytes))
         {
             if (lost.ModRevision > unchangedSince || !Charge(1))
@@ -157,6 +163,7 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
                 outside = lost.ModRevision;
             }
 
+            // This revision has keys on both sides, so the revert undoes only a part of it.
             if (inside == outside && inside > to)
             {
                 _refusal = entry.Unchanged(KvStatus.RangeTooLarge);
@@ -211,6 +218,8 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
         bool wasUnleasedAtPreview = previewed is { Stamp.Lease: 0 };
         bool wasUnleasedAtTarget = target is { Stamp.Lease: 0 };
         bool existsAtPreviewAndNow = previewed is not null && !current.IsTombstone;
+
+        // If the target has no lease, the revert would restore a missing key. Only an existing, leased one is skipped.
         return lastWritten.Stamp.Lease != 0 && !wasUnleasedAtPreview && (!wasUnleasedAtTarget || existsAtPreviewAndNow);
     }
 

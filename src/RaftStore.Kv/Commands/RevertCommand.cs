@@ -130,6 +130,8 @@ public readonly record struct RevertCommand(
     bool ICommand<RevertCommand>.IsAllowed(AccountPermissions permissions, KvState? state)
     {
         bool mayWriteSome = permissions.Writable.Within(Range).Any();
+
+        // MayWrite also reports the range as written to the permissions' observer, which mayWriteSome does not.
         return IsWholeRevision
             ? mayWriteSome
             : permissions.MayRead(Range) && (permissions.MayWrite(Range) || mayWriteSome);
@@ -147,11 +149,15 @@ public readonly record struct RevertCommand(
             return entry.Unchanged(To < state.CompactedRevision ? KvStatus.AlreadyCompacted : KvStatus.FutureRevision);
         }
 
+        // CheckAndExecute runs later, and replaces the result that is returned here.
         entry.ContinueWith(CheckAndExecute(entry));
         return entry.Result;
     }
 
-    /// <summary>Scans the changed keys twice: first to check the revert, then to write it.</summary>
+    /// <summary>
+    /// Scans the changed keys twice: first to check the revert, then to write it. The apply thread may pause at each
+    /// yield.
+    /// </summary>
     private IEnumerator CheckAndExecute(ApplyContext entry)
     {
         KvState state = entry.State;
@@ -188,6 +194,24 @@ public readonly record struct RevertCommand(
             yield break;
         }
 
+        foreach (object? step in RestoreAll(entry, revision, check))
+        {
+            yield return step;
+        }
+
+        entry.Result = new KvResult(
+            KvStatus.Done,
+            state.Revision,
+            Version: check.Puts,
+            Deleted: check.Deletes,
+            Previous: null
+        );
+    }
+
+    /// <summary>Writes a revert that has passed its check.</summary>
+    /// <param name="revision">The store's revision before the revert.</param>
+    private IEnumerable RestoreAll(ApplyContext entry, long revision, RevertCheck check)
+    {
         // Versions stay where they are until the entry ends, so they can be used after the visitor has returned.
         List<(KeyVersion? Target, KeyVersion Current)> changes = [];
         DiffVisitor collect = (target, current) =>
@@ -200,7 +224,7 @@ public readonly record struct RevertCommand(
             return true;
         };
 
-        scan = Scan(state.Versions, revision, out _);
+        IChangeScan scan = Scan(entry.State.Versions, revision, out _);
         while (!scan.IsOver && check.Puts + check.Deletes > 0)
         {
             changes.Clear();
@@ -209,20 +233,14 @@ public readonly record struct RevertCommand(
             foreach ((KeyVersion? target, KeyVersion current) in changes)
             {
                 Restore(entry, target, current);
+
+                // One step, and more for a long value.
                 for (int bytes = target?.StoredBytes ?? 0; bytes >= 0; bytes -= BytesPerStep)
                 {
                     yield return null;
                 }
             }
         }
-
-        entry.Result = new KvResult(
-            KvStatus.Done,
-            state.Revision,
-            Version: check.Puts,
-            Deleted: check.Deletes,
-            Previous: null
-        );
     }
 
     private static void Restore(ApplyContext entry, KeyVersion? target, KeyVersion current)

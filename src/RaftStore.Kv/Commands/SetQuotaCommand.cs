@@ -117,6 +117,7 @@ public readonly record struct SetQuotaCommand(
             return entry.Unchanged(KvStatus.TooManyQuotas);
         }
 
+        // ExecuteAndReport runs later, and replaces the result that is returned here.
         entry.ContinueWith(ExecuteAndReport(entry, existing));
         return entry.Result;
     }

@@ -78,7 +78,10 @@ internal sealed class TransactionBranch(TransactionPlan plan)
     internal IEnumerable<ReadOnlyMemory<byte>> Commands() =>
         Operations.SelectMany(operation => operation.Nested?.Commands() ?? [operation.Command]);
 
-    /// <summary>Builds the transaction's result from the results of its operations.</summary>
+    /// <summary>
+    /// Builds the transaction's result from the results of its operations. <see cref="KvResult.Deleted"/> is reused for
+    /// the index of the failed comparison.
+    /// </summary>
     internal KvResult Result(long revision, IReadOnlyList<KvResult> parts) =>
         new(
             FailedCompare < 0 ? KvStatus.Done : KvStatus.ComparisonFailed,

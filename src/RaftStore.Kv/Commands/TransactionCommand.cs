@@ -18,6 +18,7 @@ internal readonly ref struct TransactionCommand(ReadOnlySpan<byte> encoded) : IC
 
     public static byte Kind => KvTransaction.Kind;
 
+    // Only a valid transaction can be searched for puts. A malformed one counts as growing.
     public static bool MayGrow(ReadOnlySpan<byte> bytes) =>
         Check(bytes, KvTransaction.MaxOperations) is not null || HasGrowingOperation(bytes);
 
@@ -36,6 +37,8 @@ internal readonly ref struct TransactionCommand(ReadOnlySpan<byte> encoded) : IC
     KvResult ICommand<TransactionCommand>.Apply(ApplyContext entry)
     {
         TransactionPlan plan = TransactionPlan.Decode(entry.Keep(_encoded));
+
+        // CheckAndExecute runs later, and replaces the result that is returned here.
         entry.ContinueWith(CheckAndExecute(plan, entry));
         return entry.Result;
     }
@@ -77,6 +80,7 @@ internal readonly ref struct TransactionCommand(ReadOnlySpan<byte> encoded) : IC
                 return $"operation {i} of a transaction is cut off";
             }
 
+            // As in etcd, a nested transaction gets what its parent leaves of the limit.
             string? error = operation[0] == Kind ? Check(operation, maxCount - longest) : CheckOperation(operation);
             if (error is not null)
             {
@@ -138,6 +142,10 @@ internal readonly ref struct TransactionCommand(ReadOnlySpan<byte> encoded) : IC
         return isAllowed;
     }
 
+    /// <summary>
+    /// Checks that the caller may use the transaction's leases, chooses the branch and checks its limits, and only then
+    /// executes it. The apply thread may pause at each yield.
+    /// </summary>
     private static IEnumerator CheckAndExecute(TransactionPlan plan, ApplyContext entry)
     {
         KvState state = entry.State;
@@ -179,6 +187,7 @@ internal readonly ref struct TransactionCommand(ReadOnlySpan<byte> encoded) : IC
             yield break;
         }
 
+        // No operation may be refused from here on, so they skip their own checks. Execute runs at the yield.
         entry.HasCheckedQuota = true;
         entry.Inline = cost.Inline;
         entry.ContinueWith(Execute(chosen, entry));

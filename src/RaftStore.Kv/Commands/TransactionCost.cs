@@ -37,6 +37,8 @@ internal sealed class TransactionCost(
     /// </summary>
     private const int DeferredBytes = 64;
 
+    // The totals of the chosen branch, which Add sums up: the size of the result, the bytes that the puts write, and
+    // their net growth of the live data. The two flags tell Check which of its further passes are needed.
     private long _resultBytes;
     private long _putBytes;
     private long _growthBytes;
@@ -81,6 +83,8 @@ internal sealed class TransactionCost(
         }
 
         Status = Add(chosen);
+
+        // Each of the following passes runs only if the branch has passed so far, and has operations that need it.
         if (Status == KvStatus.Done && _hasRanges && state is not null)
         {
             foreach (object? pause in ChargeRanges(chosen))
@@ -154,6 +158,7 @@ internal sealed class TransactionCost(
             }
         }
 
+        // Overlapping deletes are merged, because a key is deleted only once.
         foreach (KvRange range in new RangeSet(deleted).Within(KvRange.From(default)))
         {
             meter.Charge(store.CountLive(range));
@@ -184,6 +189,7 @@ internal sealed class TransactionCost(
     /// </param>
     private bool ChangesNeededKey(TransactionBranch branch, SortedSet<byte[]> needed)
     {
+        // Walk backwards, so that each operation sees what the later puts need.
         foreach ((ReadOnlyMemory<byte> command, TransactionBranch? nested) in Enumerable.Reverse(branch.Operations))
         {
             bool isPut = CommandLayout.TryRead(command.Span, out PutCommand put);
@@ -198,7 +204,7 @@ internal sealed class TransactionCost(
             }
             else
             {
-                changesNeededKey = DeletesNeededKey(command.Span);
+                changesNeededKey = DeletesAny(command.Span, needed);
             }
 
             if (changesNeededKey)
@@ -213,22 +219,24 @@ internal sealed class TransactionCost(
         }
 
         return false;
+    }
 
-        bool DeletesNeededKey(ReadOnlySpan<byte> command)
+    private static bool DeletesAny(ReadOnlySpan<byte> command, SortedSet<byte[]> keys)
+    {
+        if (CommandLayout.TryRead(command, out DeleteCommand delete))
         {
-            if (CommandLayout.TryRead(command, out DeleteCommand delete))
-            {
-                return needed.Contains(delete.Key.ToArray());
-            }
-
-            return CommandLayout.TryRead(command, out DeleteRangeCommand deleteRange) && Overlaps(deleteRange.Range);
+            return keys.Contains(delete.Key.ToArray());
         }
 
-        bool Overlaps(KvRange range) =>
-            needed.Max is { } last
-            && range.Start.Span.SequenceCompareTo(last) <= 0
-            && range.Contains(needed.GetViewBetween(range.Start.ToArray(), last).Min);
+        return CommandLayout.TryRead(command, out DeleteRangeCommand deleteRange)
+            && ContainsAny(deleteRange.Range, keys);
     }
+
+    /// <summary>Only the first key at or after the range's start needs to be tested.</summary>
+    private static bool ContainsAny(KvRange range, SortedSet<byte[]> keys) =>
+        keys.Max is { } last
+        && range.Start.Span.SequenceCompareTo(last) <= 0
+        && range.Contains(keys.GetViewBetween(range.Start.ToArray(), last).Min);
 
     private KvStatus CheckWrites()
     {
@@ -291,6 +299,7 @@ internal sealed class TransactionCost(
             return KvStatus.Done;
         }
 
+        // What remains is a read or a range delete. Its items may be deferred, so only room for the query is reserved.
         _hasRanges = true;
         _resultBytes += command.Length + DeferredBytes;
         return CommandLayout.TryRead(command, out ReadRangeCommand read) ? CheckRead(read.Query) : KvStatus.Done;

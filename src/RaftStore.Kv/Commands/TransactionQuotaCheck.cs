@@ -40,6 +40,7 @@ internal sealed class TransactionQuotaCheck(KvState state, CostMeter cost)
                 continue;
             }
 
+            // The puts alone exceed this quota. Subtract the deleted keys, but only until the rest fits.
             QuotaUsageDelta growth = ofPuts;
             ItemVisitor subtract = (in KvItemSpan item) =>
             {

@@ -60,14 +60,14 @@ public sealed class StateExporter : IDisposable
 
     private ChangeId AsOf => ChangeId.EndOf(_reader.View.Revision);
 
-    /// <summary>Sorts the keys, and hashes the history.</summary>
+    /// <summary>
+    /// Sorts the keys, and hashes the history. The history is not exported, but the state hash covers it. So the keys
+    /// can be checked against the state hash only with the sum of the history's hashes.
+    /// </summary>
     public IEnumerable<object?> Prepare()
     {
-        for (
-            long position = _reader.FindFirstChange(_reader.View.Summary.DroppedRevision);
-            position < _reader.View.ChangeCount;
-
-        )
+        long position = _reader.FindFirstChange(_reader.View.Summary.DroppedRevision);
+        while (position < _reader.View.ChangeCount)
         {
             position = HashHistory(position);
             yield return null;
@@ -143,6 +143,7 @@ public sealed class StateExporter : IDisposable
         BinaryPrimitives.WriteInt64LittleEndian(history.AsSpan(16), _lastChangeMs);
         target.Write(history);
 
+        // The keys' numbers follow newest first, because the importer gets the keys in that order.
         // The target may compute checksums, which must not happen under the lock.
         ArrayBufferWriter<byte> batch = new();
         long[] previous = new long[StateAnnex.NumbersPerKey];
@@ -269,7 +270,7 @@ public sealed class StateExporter : IDisposable
     private static void UpdateAddress(Span<UInt128> entries, UInt128 moved, long address)
     {
         // Keys that were restored from a snapshot of etcd may share an id, and earlier moves leave their addresses
-        // unsorted.
+        // unsorted. So search for the place just before the id, and try every entry that has it.
         UInt128 id = moved & ~AddressMask;
         int before = entries.BinarySearch(id - 1);
         for (int i = before < 0 ? ~before : before + 1; i < entries.Length && (entries[i] & ~AddressMask) == id; i++)

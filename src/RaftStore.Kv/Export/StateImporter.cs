@@ -14,8 +14,16 @@ namespace RaftStore.Kv.Export;
 /// thread-safe.
 /// </summary>
 /// <remarks>
+/// An import has three phases:
+/// <list type="number">
+/// <item>The tables. For RaftStore's own export, call <see cref="UseAnnex"/>. For a snapshot that etcd wrote, add the
+/// leases, users and roles one by one.</item>
+/// <item>The keys, with <see cref="AddKey"/>. The annex is a stream whose rest holds each key's times and author, so
+/// each call reads a little more of it.</item>
+/// <item><see cref="Complete"/>, which checks the result against the annex's state hash, if there is one.</item>
+/// </list>
 /// Every method throws <see cref="FormatException"/> for input that no store can hold. The importer is useless
-/// afterwards.
+/// afterwards. The messages describe the caller's file as "it", and call the annex "RaftStore's part".
 /// </remarks>
 /// <param name="checksOnly">
 /// True to keep only keys and tables in memory. <see cref="Complete"/> then gives no store.
@@ -28,15 +36,20 @@ public sealed class StateImporter(bool checksOnly) : IDisposable
     private readonly long[] _numbers = new long[StateAnnex.NumbersPerKey];
 
     // Reads the annex's next block. _block is the unread rest of the current one.
-    private Func<ReadOnlyMemory<byte>>? _annex;
+    private Func<ReadOnlyMemory<byte>>? _readBlock;
     private ReadOnlyMemory<byte> _block;
 
     // From the annex: its header (null without an annex), the state hash, and the sum of the hashes of the history.
+    // The state hash covers the history, which is not exported, so that sum stands in for it.
     private StateSummary? _header;
-    private UInt128 _hash;
+    private UInt128 _exportedHash;
     private UInt128 _historySum;
+
+    // Of the keys added so far.
     private VersionTotals _totals;
     private long _lastModRevision;
+
+    // True once a store owns the keys' memory.
     private bool _hasGivenStore;
 
     /// <summary>The users and roles so far.</summary>
@@ -53,7 +66,9 @@ public sealed class StateImporter(bool checksOnly) : IDisposable
     /// </param>
     public void UseAnnex(Func<ReadOnlyMemory<byte>> readBlock)
     {
-        _annex = readBlock;
+        _readBlock = readBlock;
+
+        // A new state has the latest rules. Clear them, so that the annex can restore its own.
         _state.Rules = RulesVersion.None;
         Require(
             Take(StateAnnex.Magic.Length).AsSpan().SequenceEqual(StateAnnex.Magic),
@@ -62,39 +77,13 @@ public sealed class StateImporter(bool checksOnly) : IDisposable
         _header = KvSnapshotFormat.ReadHeader(
             Take(KvSnapshotFormat.HeaderBytes),
             out int tables,
-            out _hash,
+            out _exportedHash,
             RulesVersion.OldestRestorable
         );
-        for (; tables > 0; tables--)
-        {
-            StateTable? table = _state.Tables.Find(
-                KvSnapshotFormat.ReadTableHeader(Take(KvSnapshotFormat.TableHeaderBytes), out long records)
-            );
-            Require(
-                table is not null,
-                "it holds an unknown table. If a newer version of RaftStore wrote it, use that version"
-            );
-            for (; records > 0; records--)
-            {
-                uint bytes = BinaryPrimitives.ReadUInt32LittleEndian(Take(TableView.RecordHeaderBytes));
-                Require(
-                    bytes <= TableView.MaxRecordBytes && table!.TryRestore(Take((int)bytes)),
-                    "it holds a record that does not fit its table"
-                );
-            }
-        }
-
+        RestoreTables(tables);
         Require(_state.Tables.Freeze().Equals(_header.Tables), "its tables do not match their hash");
         RulesVersionTable.RequireRules(_state.Tables, hasKeys: _header.EntryCount > 0);
-        byte[] history = Take(StateAnnex.HistoryBytes);
-        _historySum = BinaryPrimitives.ReadUInt128LittleEndian(history);
-        long lastChangeMs = BinaryPrimitives.ReadInt64LittleEndian(history.AsSpan(16));
-        Require(lastChangeMs >= 0 && lastChangeMs <= _header.ClusterTimeMs, "its last change has an impossible time");
-        if (lastChangeMs > 0)
-        {
-            // Without this, the imported state would pass for that of an earlier time.
-            _state.Clock.NoteDropped(lastChangeMs);
-        }
+        ReadHistorySummary(_header);
     }
 
     /// <summary>Adds a lease, which begins with its whole time to live.</summary>
@@ -156,19 +145,24 @@ public sealed class StateImporter(bool checksOnly) : IDisposable
                 && version is > 0 and <= BumpRevisionCommand.MaxRevision,
             "a key has impossible revisions or an impossible version"
         );
-        VersionMetadata stamp = WithAnnex(
+        VersionMetadata stamp = ReadKeyMetadata(
             new VersionMetadata(createRevision, modRevision, version, lease, ClusterTimeMs: 0)
         );
         KvItemSpan item = new(keyAndValue, keyBytes, stamp);
         KeyLookupResult was = _state.Versions.Find(item.Key);
         const string Problem = "a key is repeated, or its lease does not exist";
         Require(was.Newest is null, Problem);
+        if (checksOnly)
+        {
+            Require(lease == 0 || HasLease(lease), Problem);
+        }
+        else
+        {
+            // Attaches the key to its lease, and records it if it is a claim on a lock.
+            bool leaseExists = _state.Reindex(item.Key, before: default, stamp);
+            Require(leaseExists, Problem);
+        }
 
-        // Reindex attaches the key to its lease.
-        bool leaseExists = checksOnly
-            ? lease == 0 || HasLease(lease)
-            : _state.Reindex(item.Key, before: default, stamp);
-        Require(leaseExists, Problem);
         _state.Versions.Append(was, item.Key, checksOnly ? [] : item.Value, stamp, isEvent: false);
         _totals.Add(item, replacedBytes: 0);
         _totals.Keys++;
@@ -188,17 +182,9 @@ public sealed class StateImporter(bool checksOnly) : IDisposable
                 && (_header is not null || revision <= BumpRevisionCommand.MaxRevision),
             "its revision is impossible, or above 2^52"
         );
-        StateSummary? exported = _header is null
-            ? null
-            : _header with
-            {
-                VersionSum = unchecked(_totals.HashSum + _historySum),
-            };
-        Require(
-            exported is null
-                || (exported.Revision == revision && exported.Hash() == _hash && _block.IsEmpty && _annex!().IsEmpty),
-            "its keys do not match the state hash that it records"
-        );
+        StateSummary? exported = _header is null ? null : VerifyExport(_header, revision);
+
+        // Without an annex, the state counts as the result of one log entry. In both cases all history is compacted.
         StateSummary summary = exported ?? _state.Summarize() with { AppliedIndex = 1 };
         _state.Restore(
             summary with
@@ -211,6 +197,8 @@ public sealed class StateImporter(bool checksOnly) : IDisposable
             _totals
         );
         _hasGivenStore = !checksOnly;
+
+        // Without history, the compacted revision is the revision, and there are as many versions as keys.
         return (
             checksOnly ? null : new KvStore(_state),
             new KvSnapshotInfo(
@@ -243,8 +231,45 @@ public sealed class StateImporter(bool checksOnly) : IDisposable
         }
     }
 
+    private void RestoreTables(int tables)
+    {
+        for (; tables > 0; tables--)
+        {
+            StateTable? table = _state.Tables.Find(
+                KvSnapshotFormat.ReadTableHeader(Take(KvSnapshotFormat.TableHeaderBytes), out long records)
+            );
+            Require(
+                table is not null,
+                "it holds an unknown table. If a newer version of RaftStore wrote it, use that version"
+            );
+            for (; records > 0; records--)
+            {
+                uint bytes = BinaryPrimitives.ReadUInt32LittleEndian(Take(TableView.RecordHeaderBytes));
+                Require(
+                    bytes <= TableView.MaxRecordBytes && table!.TryRestore(Take((int)bytes)),
+                    "it holds a record that does not fit its table"
+                );
+            }
+        }
+    }
+
+    /// <summary>Reads all that the annex keeps of the history: its hash, and the time of its last change.</summary>
+    private void ReadHistorySummary(StateSummary header)
+    {
+        byte[] history = Take(StateAnnex.HistoryBytes);
+        _historySum = BinaryPrimitives.ReadUInt128LittleEndian(history);
+        long lastChangeMs = BinaryPrimitives.ReadInt64LittleEndian(history.AsSpan(16));
+        Require(lastChangeMs >= 0 && lastChangeMs <= header.ClusterTimeMs, "its last change has an impossible time");
+        if (lastChangeMs > 0)
+        {
+            // The history is gone. Without this, a read at a time before its last change would get the imported state.
+            _state.Clock.NoteDropped(lastChangeMs);
+        }
+    }
+
     private void Add(AuthRecord record)
     {
+        // Decoding the encoded record checks it as the loading of a snapshot would.
         if (
             AuthRecord.Read(record.ToRecord()) is null
             || Auth.FindSameAs(record) is not null
@@ -261,8 +286,22 @@ public sealed class StateImporter(bool checksOnly) : IDisposable
         _state.Auth.Change(Auth.IsEnabled, [record], []);
     }
 
+    /// <summary>Checks that the keys give the exported state hash, and that they have used up the annex.</summary>
+    /// <returns>The summary of the exported state.</returns>
+    private StateSummary VerifyExport(StateSummary header, long revision)
+    {
+        StateSummary exported = header with { VersionSum = unchecked(_totals.HashSum + _historySum) };
+        Require(
+            exported.Revision == revision && exported.Hash() == _exportedHash && IsAnnexAtEnd(),
+            "its keys do not match the state hash that it records"
+        );
+        return exported;
+    }
+
+    private bool IsAnnexAtEnd() => _block.IsEmpty && _readBlock!().IsEmpty;
+
     /// <summary>Adds the next key's ordinal, times and author from the annex, if there is one.</summary>
-    private VersionMetadata WithAnnex(VersionMetadata stamp)
+    private VersionMetadata ReadKeyMetadata(VersionMetadata stamp)
     {
         if (_header is null)
         {
@@ -328,7 +367,7 @@ public sealed class StateImporter(bool checksOnly) : IDisposable
     {
         if (_block.IsEmpty)
         {
-            _block = _annex!();
+            _block = _readBlock!();
         }
 
         Require(!_block.IsEmpty, "RaftStore's part ends too early");

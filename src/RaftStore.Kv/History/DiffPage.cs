@@ -79,7 +79,10 @@ public sealed class DiffPage
     /// <exception cref="RevisionCompactedException">The reader has expired.</exception>
     public bool Step()
     {
-        if (_scans.Peek().VisitBatch(Add) && _scans.Peek().IsOver)
+        // There is one scan for each readable part of the range. Add stops it, and sets Next, once the page is full.
+        DiffScan scan = _scans.Peek();
+        bool hasRoom = scan.VisitBatch(Add);
+        if (hasRoom && scan.IsOver)
         {
             _scans.Dequeue();
         }
@@ -102,6 +105,8 @@ public sealed class DiffPage
 
         if (_keys.Count == _maxKeys || _keyBytes >= MaxKeyBytes || _valueBytes >= MaxValueBytes)
         {
+            // The page is full. If the head is cut off, keys of this page and of earlier ones may begin with it too,
+            // and the next page must skip them.
             byte[] head = newer.Key[..Math.Min(newer.Key.Length, MaxHeadBytes)].ToArray();
             long skippedBefore = head.AsSpan().SequenceEqual(_start.Head) ? _skipped : 0;
             Next = new DiffCursor(head, skippedBefore + _keys.Count(key => key.AsSpan().StartsWith(head)));

@@ -96,6 +96,7 @@ public sealed class RevertPreview
         }
         else if (!_revisionKeys[0].Contains(key))
         {
+            // Shorten the key to the prefix that it shares with all known keys, or with their earlier prefix.
             foreach (KvRange known in _revisionKeys)
             {
                 key = key[..key.CommonPrefixLength(known.Start.Span)];

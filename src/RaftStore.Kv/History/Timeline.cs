@@ -77,7 +77,10 @@ public static class Timeline
         long dropped = view.Summary.DroppedRevision;
         ClockBounds bounds = clock.History.Locate(timeMs, view.ClusterTimeMs);
         using StoreLock.LockScope scope = store.EnterRead(ChangeId.EndOf(dropped));
-        return (Find(bounds.MinClusterMs), Find(bounds.MaxClusterMs));
+
+        // The last revision before an event of the event log.
+        long RevisionBefore(long position) =>
+            position < view.ChangeCount ? store.EventAt(position).ModRevision - 1 : view.Revision;
 
         // The newest revision at a cluster time: a binary search for the first later event.
         long Find(long clusterMs)
@@ -96,16 +99,18 @@ public static class Timeline
                 }
             }
 
+            // The state before the newest dropped revision is gone, so such a time gets the lowest possible revision.
             long revision = Math.Clamp(
                 clusterMs < clock.DroppedMs ? 0 : RevisionBefore(next),
                 bounds.MinRevision,
                 bounds.MaxRevision
             );
+
+            // A bound may name a revision that later ones equal. Go on to the last before the next change.
             return revision < dropped ? revision : RevisionBefore(store.FindEventAfter(ChangeId.EndOf(revision)));
         }
 
-        long RevisionBefore(long position) =>
-            position < view.ChangeCount ? store.EventAt(position).ModRevision - 1 : view.Revision;
+        return (Find(bounds.MinClusterMs), Find(bounds.MaxClusterMs));
     }
 
     /// <summary>

@@ -85,7 +85,8 @@ internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDis
     }
 
     /// <summary>
-    /// True if the freed bytes exceed a threshold: a fraction of the live bytes, plus three segments.
+    /// True if the freed bytes exceed a threshold: a fraction of the live bytes, plus three segments. Also true
+    /// while a segment is being emptied, because its memory is released only with its last record.
     /// </summary>
     /// <param name="divisor">Sets the fraction of the live bytes: for example, 4 means a quarter.</param>
     internal bool IsFragmented(int divisor) =>

@@ -89,6 +89,8 @@ internal sealed class DiffScan(VersionStore store, KvRange range, ChangeId older
         // A key costs 1, and 1 more for each KiB.
         Meter?.Charge(1 + (key.Length >> 10));
         bytes += key.Length;
+
+        // The key's slots at the two points. They are the same if the key was not written in between.
         IndexCursor? first = store.Index.FindVersion(at, key, older);
         IndexCursor? last = store.Index.FindVersion(first ?? at, key, newer);
         at = store.Index.FindVersion(last ?? at, key, ChangeId.Latest)!.Value.Next;

@@ -146,8 +146,11 @@ public readonly ref struct KvItemSpan
         {
             CopyValueTo(buffer.AsSpan(_keyBytes));
         }
+        else
+        {
+            value.CopyTo(buffer.AsSpan(_keyBytes));
+        }
 
-        value.CopyTo(buffer.AsSpan(_keyBytes));
         UInt128 hash = Hash128.Of(buffer.AsSpan(0, Length));
         ArrayPool<byte>.Shared.Return(buffer);
         return hash;

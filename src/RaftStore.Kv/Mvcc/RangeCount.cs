@@ -31,6 +31,7 @@ internal sealed class RangeCount(VersionStore store, KvRange range, ChangeId asO
                 continue;
             }
 
+            // The index gets no turn if the event log will finish in this one.
             if (_endEvent - _nextEvent > VersionStore.ReadBatch)
             {
                 _changedKeys.VisitBatch(UndoKey);

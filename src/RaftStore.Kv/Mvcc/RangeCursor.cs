@@ -7,6 +7,11 @@ namespace RaftStore.Kv.Mvcc;
 /// <remarks>
 /// Long work is done in time slices, which the request's <see cref="CostMeter"/> measures. Every method throws
 /// <see cref="RevisionCompactedException"/> if the versions to read have been reclaimed.
+/// <para>
+/// In key order, the items go straight from the scan to the visitor. Any other order has two phases: <see cref="Sort"/>
+/// scans the range and keeps copies of the first items, and then those are passed on. <see cref="TryCount"/> and
+/// <see cref="TryMeasureSorting"/> have scans of their own, and do not move the cursor.
+/// </para>
 /// </remarks>
 public sealed class RangeCursor
 {
@@ -55,7 +60,7 @@ public sealed class RangeCursor
     /// <summary>True if the last call ended because its time slice was over, and not because of its visitor.</summary>
     public bool IsSliceOver { get; private set; }
 
-    private bool IsSorted => Query.Order != RangeSortOrder.Key && !Query.CountOnly;
+    private bool NeedsSorting => Query.Order != RangeSortOrder.Key && !Query.CountOnly;
 
     private int Limit => Query.Limit == 0 ? int.MaxValue : Query.Limit;
 
@@ -83,17 +88,9 @@ public sealed class RangeCursor
     /// <returns>False if the result is not known yet. The next call continues.</returns>
     public bool TryMeasureSorting(out long peakBytes)
     {
-        bool isOver = !IsSorted || Scan(_measured.Scan ??= BeginScan(), Measure);
+        bool isOver = !NeedsSorting || Scan(_measured.Scan ??= BeginScan(), AddToMeasured);
         peakBytes = Math.Min(_measured.Total, _measured.Largest * MaxSortedItems);
         return isOver;
-
-        bool Measure(in KvItemSpan item)
-        {
-            long bytes = Matches(item) ? SortedItemBytes + ToSort(item).Length : 0;
-            _measured.Total += bytes;
-            _measured.Largest = Math.Max(_measured.Largest, bytes);
-            return true;
-        }
     }
 
     /// <summary>Passes the remaining items to a visitor.</summary>
@@ -125,9 +122,11 @@ public sealed class RangeCursor
             return true;
         }
 
-        if (!IsSorted)
+        if (!NeedsSorting)
         {
-            return Scan(_scan, (in KvItemSpan item) => !Matches(item) || Offer(item, visitor)) || More;
+            // Offer also stops the scan at the query's limit. It then sets More, and the read is complete.
+            bool isRangeOver = Scan(_scan, (in KvItemSpan item) => !Matches(item) || Offer(item, visitor));
+            return isRangeOver || More;
         }
 
         _sorted ??= [];
@@ -169,7 +168,8 @@ public sealed class RangeCursor
     public IEnumerable<IReadOnlyList<StoredItem>> Batches()
     {
         List<StoredItem> batch = [];
-        for (bool isOver = false; !isOver; batch.Clear())
+        bool isOver = false;
+        while (!isOver)
         {
             long bytes = 0;
             isOver = VisitSlice(
@@ -186,6 +186,7 @@ public sealed class RangeCursor
                 }
             );
             yield return batch;
+            batch.Clear();
         }
     }
 
@@ -216,6 +217,14 @@ public sealed class RangeCursor
         return bytes;
     }
 
+    private bool AddToMeasured(in KvItemSpan item)
+    {
+        long bytes = Matches(item) ? SortedItemBytes + ToSort(item).Length : 0;
+        _measured.Total += bytes;
+        _measured.Largest = Math.Max(_measured.Largest, bytes);
+        return true;
+    }
+
     private bool TryEndSlice()
     {
         IsSliceOver = _meter.TryEndSlice();
@@ -223,7 +232,7 @@ public sealed class RangeCursor
     }
 
     private RangeScan BeginScan() =>
-        new(_store, Query.Range, _asOf, Query.IsDescending && !IsSorted) { Meter = _meter };
+        new(_store, Query.Range, _asOf, Query.IsDescending && !NeedsSorting) { Meter = _meter };
 
     /// <summary>Continues a scan. True at its end; false if the visitor or the time slice stopped it.</summary>
     private bool Scan(RangeScan scan, ItemVisitor visitor)

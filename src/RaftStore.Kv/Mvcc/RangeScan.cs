@@ -82,6 +82,9 @@ internal sealed class RangeScan(VersionStore store, KvRange range, ChangeId asOf
             Meter?.Charge(1 + (key.Length / KeyBytesPerCost));
             IndexCursor next = isReverse ? at : at.Next;
             VisitedAddress = slot.Address;
+
+            // If the key has several versions, find the one of the scanned time, and let next skip the others. If
+            // there is none that old, the item is too new as well, and is not visited.
             bool hasOtherVersions =
                 slot.State == VersionState.Superseded
                 || (isReverse && at.Previous?.Slot.State == VersionState.Superseded);

@@ -7,7 +7,8 @@ namespace RaftStore.Kv.Mvcc;
 /// <remarks>
 /// While there is no writer, a reader only counts itself in its processor's stripe, like a reader of Linux's
 /// <c>percpu_rw_semaphore</c>. Each side announces itself with a full fence before it looks for the other, so at least
-/// one of them sees the other.
+/// one of them sees the other. A reader that sees the writer waits at an ordinary reader-writer lock instead. The
+/// writer takes that lock, announces itself, and then waits until every counter is 0.
 /// </remarks>
 #pragma warning disable CA1001 // Readers may outlive their store's owner. The lock's wait handles are finalized.
 internal sealed class StoreLock

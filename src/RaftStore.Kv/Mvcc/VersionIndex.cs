@@ -259,6 +259,8 @@ internal sealed class VersionIndex(Arena arena)
     private bool IsAfter(IndexSlot slot, ReadOnlySpan<byte> key, ChangeId id)
     {
         int order = KeyVersion.KeyAt(arena, slot.Address).SequenceCompareTo(key);
+
+        // No version is after ChangeId.Latest, so a search for that id need not decode the slot's.
         return order > 0
             || (order == 0 && id.Revision != long.MaxValue && KeyVersion.IdAt(arena, slot.Address).IsAfter(id));
     }

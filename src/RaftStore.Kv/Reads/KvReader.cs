@@ -165,12 +165,13 @@ public sealed class KvReader : IDisposable
     {
         View.Demand(query.Range);
 
-        // Only a deferred query has a last ordinal. Revision 0 stands for the latest.
+        // Only a deferred query has a last ordinal, and it may read a compacted revision. Revision 0 is the latest.
         if (query.LastOrdinal is null)
         {
             CheckRevision(query.Revision == 0 ? View.Revision : query.Revision);
         }
 
+        // Only a deferred query can get here with a revision that this view does not have.
         if (query.Revision > View.Revision)
         {
             throw new RevisionCompactedException(query.Revision);
@@ -310,6 +311,7 @@ public sealed class KvReader : IDisposable
     /// <summary>Finds the first change after a revision, and returns its position in the event log.</summary>
     internal long FindFirstChange(long revision)
     {
+        // The changes are not filtered by key, so the caller must be allowed to read all keys.
         View.Demand(KvRange.From(default));
         ArgumentOutOfRangeException.ThrowIfLessThan(revision + 1, FirstChange);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(revision, View.Revision);

@@ -12,6 +12,11 @@ namespace RaftStore.Kv.Snapshots;
 /// The loader reads one part of the snapshot (such as a header or a key) at a time. The parts read so far always tell
 /// the loader how long the next part is. A snapshot with an oversized key or value is rejected. Versions arrive in
 /// index order, so they are appended without a search.
+/// <para>
+/// <see cref="Expect"/> names the next part and its length, and <see cref="Add"/> collects its bytes. The part's
+/// <c>Take</c> method then checks and stores it, and expects the one after it. The order is: the header; each table's
+/// header and records; each key's header, the key and its versions (<see cref="KvSnapshotFormat"/>).
+/// </para>
 /// </remarks>
 public sealed class KvSnapshotLoader
 {
@@ -26,12 +31,14 @@ public sealed class KvSnapshotLoader
 
     // The same with the value decompressed, if the snapshot has it compressed.
     private byte[] _original = [];
+
+    // The previous key, to check the order.
     private readonly byte[] _lastKey = new byte[HardLimits.MaxKeyBytes];
     private int _lastKeyBytes;
     private VersionTotals _totals;
 
     // The key's previous version, and that version's size (0 for a tombstone).
-    private VersionMetadata _previous;
+    private VersionMetadata _previousStamp;
     private KeyVersion? _previousVersion;
     private int _previousBytes;
 
@@ -47,6 +54,8 @@ public sealed class KvSnapshotLoader
 
     // The state hash that the header records.
     private UInt128 _hash;
+
+    // Where the loader is: the current table, key and version, and how many of each are still to come.
     private int _tablesLeft;
     private StateTable? _table;
     private long _recordsLeft;
@@ -211,6 +220,8 @@ public sealed class KvSnapshotLoader
     private void TakeHeader()
     {
         _header = KvSnapshotFormat.ReadHeader(_headerBuffer, out _tablesLeft, out _hash, OldestRules);
+
+        // The rules start out unset, because the snapshot's own table restores them.
         _state = new KvState(KvLimits.Default) { Rules = RulesVersion.None };
         _keysLeft = _header.EntryCount;
         ExpectTableOrKey();
@@ -272,7 +283,7 @@ public sealed class KvSnapshotLoader
 
         key.CopyTo(_lastKey);
         _lastKeyBytes = _keyBytes;
-        _previous = default;
+        _previousStamp = default;
         _previousVersion = null;
         _previousBytes = 0;
         _totals.Keys++;
@@ -295,20 +306,20 @@ public sealed class KvSnapshotLoader
         // key's oldest version may be at or below the header's DroppedRevision.
         bool createsKey = _stamp.Version == 1;
         bool keyWasAbsent = _previousBytes == 0;
-        bool isOldest = _previous.ModRevision == 0;
+        bool isOldest = _previousStamp.ModRevision == 0;
         bool follows =
             _stamp.ModRevision > _header!.DroppedRevision
                 ? createsKey == keyWasAbsent
                 : isOldest && !_stamp.IsTombstone;
         if (
             !follows
-            || !_stamp.Id.IsAfter(_previous.Id)
+            || !_stamp.Id.IsAfter(_previousStamp.Id)
             || _stamp.ModRevision > _header.Revision
             || _stamp.ClusterTimeMs > _header.ClusterTimeMs
         )
         {
             throw new FormatException(
-                $"The snapshot holds a version of revision {_stamp.ModRevision} at {_stamp.ClusterTimeMs} ms after one of revision {_previous.ModRevision}."
+                $"The snapshot holds a version of revision {_stamp.ModRevision} at {_stamp.ClusterTimeMs} ms after one of revision {_previousStamp.ModRevision}."
             );
         }
 
@@ -327,7 +338,7 @@ public sealed class KvSnapshotLoader
         bool isCompressed = KvSnapshotFormat.IsCompressed(_headerBuffer);
         KvItemSpan version = new(isCompressed ? Decompress(stored) : stored, _keyBytes, _stamp);
         _totals.Add(version, _previousBytes);
-        _previous = _stamp;
+        _previousStamp = _stamp;
         _previousBytes = _stamp.IsTombstone ? 0 : version.Length;
         if (!_checksOnly)
         {
@@ -343,6 +354,7 @@ public sealed class KvSnapshotLoader
             return;
         }
 
+        // This was the key's newest version. If it is live, Reindex attaches the key to its lease and its lock.
         if (!_checksOnly && !_stamp.IsTombstone && !_state!.Reindex(version.Key, before: default, _stamp))
         {
             throw new FormatException($"The snapshot holds a key of lease {_stamp.Lease}, which does not exist.");

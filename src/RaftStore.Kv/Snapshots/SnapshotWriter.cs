@@ -109,10 +109,12 @@ internal sealed class SnapshotWriter(
 
     private IEnumerable<ReadOnlyMemory<byte>> KeyBatches()
     {
-        for (bool hasMore = true; hasMore; _batch.ResetWrittenCount())
+        bool hasMore = true;
+        while (hasMore)
         {
             hasMore = CopyBatch();
             yield return _batch.WrittenMemory;
+            _batch.ResetWrittenCount();
         }
     }
 
@@ -162,9 +164,9 @@ internal sealed class SnapshotWriter(
     }
 
     /// <summary>
-    /// Counts the versions of a key that belong in the snapshot. If the key existed at the start of the retained
-    /// history, the snapshot includes the key's version at that point. The snapshot also includes every later version
-    /// of the key, up to the snapshot's revision.
+    /// Counts the versions of a key that belong in the snapshot, and writes the key with its header if there are any.
+    /// If the key existed at the start of the retained history, the snapshot includes the key's version at that point.
+    /// The snapshot also includes every later version of the key, up to the snapshot's revision.
     /// </summary>
     /// <returns>
     /// The position of the first version to write, or the position of the next key if this key has no version to write.
@@ -179,6 +181,8 @@ internal sealed class SnapshotWriter(
         {
             at = store.Index.SeekFrom(at, key, _dropped);
             IndexCursor end = store.Index.SeekFrom(at, key, _last);
+
+            // Step back to the version that was live when the retained history began.
             if (store.VersionBefore(at, key) is { IsTombstone: false })
             {
                 at = at.Previous!.Value;

@@ -409,10 +409,10 @@ internal sealed class KvState
     {
         while (_oldestEvent < Versions.Events.End)
         {
-            // Once one event of a revision is dropped, drop the rest too, even if that exceeds the log entry's budget.
             KeyVersion oldest = Versions.EventAt(_oldestEvent);
 
-            // An entry that makes the store grow beyond its limits also drops history regardless of its budget.
+            // An event is due if a part of its revision is already dropped, if it may be dropped and budget is left, or
+            // if this entry has made the store grow beyond its limits. The first and the last reason ignore the budget.
             bool isDue =
                 oldest.ModRevision == DroppedRevision
                 || (_budgetParts > 0 && MayDrop(oldest))
@@ -427,12 +427,14 @@ internal sealed class KvState
                 return false;
             }
 
+            // A new revision is being dropped. It stays watchable unless DropSuperseded finds that too costly.
             if (oldest.ModRevision != DroppedRevision)
             {
                 _droppedBytes = 0;
                 HasDroppedRevision = true;
             }
 
+            // Nobody has compacted this revision; it goes for lack of space.
             if (oldest.ModRevision > CompactedRevision && IsHistoryTooLarge)
             {
                 EvictedRevision = oldest.ModRevision;
@@ -584,6 +586,8 @@ internal sealed class KvState
         if (version.IsTombstone)
         {
             _totals.Remove(version.AsSpan());
+
+            // The key no longer counts once its last version is gone.
             _totals.Keys -= Versions.IsNewest(version) ? 1 : 0;
         }
     }

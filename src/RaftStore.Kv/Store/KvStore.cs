@@ -341,10 +341,12 @@ public sealed class KvStore : IDisposable
         KvInvariant.Check(!_entry.IsOpen, "memory was reclaimed in the middle of an entry");
         VersionStore versions = _state.Versions;
         int divisor = isMemoryShort ? WasteDivisorIfMemoryShort : WasteDivisor;
-        long needed = HasGarbage ? _readers.OldestNeeded(_current.FirstChange) : 0;
+
+        // Asking the readers takes all their locks, so skip that if there is nothing to free.
+        long oldestNeededRevision = HasGarbage ? _readers.OldestNeeded(_current.FirstChange) : 0;
         while (true)
         {
-            bool canFree = versions.HasEventsBefore(needed);
+            bool canFree = versions.HasEventsBefore(oldestNeededRevision);
             if (!canFree && !versions.IsFragmented(divisor))
             {
                 return false;

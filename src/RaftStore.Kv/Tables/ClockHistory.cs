@@ -60,7 +60,8 @@ internal readonly record struct ClockBounds(long MinClusterMs, long MaxClusterMs
 /// The <i>offset</i> is the time of day minus the cluster time. If all clocks are right, it is constant within a term.
 /// It grows at an election, because cluster time stands still from the old leader's last entry until then. It grows at
 /// least by the idle time that the new leader saw. Any other change means that a clock was wrong. The newest period
-/// counts as right, so a clock that was wrong for a while casts no doubt on later times.
+/// counts as right, so a clock that was wrong for a while casts no doubt on later times. A period that is not in doubt
+/// is <i>trusted</i>.
 /// </remarks>
 internal sealed class ClockHistory
 {
@@ -106,6 +107,7 @@ internal sealed class ClockHistory
         int removed = Periods.Length == MaxPeriods ? 0 : -1;
         if (Periods is [.., var last] && last.FirstRevision == period.FirstRevision)
         {
+            // The new period inherits the election and the idle time of the one that it replaces.
             long idleMs =
                 last.IdleMs < 0
                     ? period.IdleMs
@@ -140,7 +142,10 @@ internal sealed class ClockHistory
         return after > 0 && Doubts[after - 1];
     }
 
-    /// <summary>Bounds a time of day, by every clock that may have been right at that time.</summary>
+    /// <summary>
+    /// Finds the cluster times and revisions that a time of day may mean. Within a trusted period, that period's clock
+    /// converts it. Elsewhere, the bounds cover every clock that may have been right at that time.
+    /// </summary>
     /// <param name="lastClusterMs">The cluster time of the last applied entry.</param>
     internal ClockBounds Locate(long timeMs, long lastClusterMs)
     {
@@ -150,36 +155,27 @@ internal sealed class ClockHistory
         }
 
         (int before, int after) = TrustedPeriodsAround(timeMs);
-        long lastRevision = after < 0 ? long.MaxValue : Periods[before + 1].FirstRevision - 1;
-        if (before >= 0)
+        if (before < 0)
         {
-            long clusterMs = timeMs - Periods[before].OffsetMs;
-            bool nextIsInDoubt = after > before + 1;
-            if (!nextIsInDoubt || clusterMs < Periods[before + 1].ClusterTimeMs)
-            {
-                long minClusterMs = after < 0 ? EarliestIfBehind(timeMs, clusterMs, lastClusterMs) : clusterMs;
-                return new ClockBounds(minClusterMs, clusterMs, MinRevision: 1, lastRevision);
-            }
+            return LocateBetween(before, after, timeMs);
         }
 
-        // The time lies among periods in doubt, or before the first period. Each of the clocks gives a candidate.
-        long[] candidates = [.. Periods[Math.Max(before, 0)..(after + 1)].Select(period => timeMs - period.OffsetMs)];
-        long maxRevision = Periods[after].FirstRevision - 1;
+        long clusterMs = timeMs - Periods[before].OffsetMs;
+        if (after < 0)
+        {
+            // The time lies in the newest period. It has no last revision, and no later clock has checked it.
+            long earliestMs = EarliestIfBehind(timeMs, clusterMs, lastClusterMs);
+            return new ClockBounds(earliestMs, clusterMs, MinRevision: 1, MaxRevision: long.MaxValue);
+        }
 
-        // An election raises the true offset by an unknown amount. Only an earlier clock that is not in doubt can say
-        // how low it was.
-        long maxClusterMs =
-            before < 0 && Clocks[0].Elections != Clocks[after].Elections ? long.MaxValue : candidates.Max();
+        bool nextIsInDoubt = after > before + 1;
+        if (nextIsInDoubt && clusterMs >= Periods[before + 1].ClusterTimeMs)
+        {
+            return LocateBetween(before, after, timeMs);
+        }
 
-        // Before the first period, no revision has a time.
-        return before < 0 && candidates.Min() < Periods[0].ClusterTimeMs
-            ? new ClockBounds(
-                long.MinValue,
-                Math.Max(maxClusterMs, Periods[0].ClusterTimeMs),
-                MinRevision: 1,
-                maxRevision
-            )
-            : new ClockBounds(candidates.Min(), maxClusterMs, lastRevision, maxRevision);
+        // The time lies in the trusted period, or in the pause after it. Later periods' revisions came after it.
+        return new ClockBounds(clusterMs, clusterMs, MinRevision: 1, MaxRevision: RevisionBefore(before + 1));
     }
 
     /// <summary>
@@ -192,6 +188,35 @@ internal sealed class ClockHistory
             before < 0 ? long.MinValue : Periods[before].ClusterTimeMs,
             after < 0 ? long.MaxValue : Periods[after].ClusterTimeMs
         );
+    }
+
+    /// <summary>The last revision before a period began.</summary>
+    private long RevisionBefore(int period) => Periods[period].FirstRevision - 1;
+
+    /// <summary>Bounds a time of day that lies among periods in doubt, or before the first period.</summary>
+    /// <param name="before">The last trusted period that began by that time; -1 if there is none.</param>
+    /// <param name="after">The next trusted period.</param>
+    private ClockBounds LocateBetween(int before, int after, long timeMs)
+    {
+        // Any clock from the one trusted period to the other may have been right, so each gives a cluster time.
+        long[] candidates = [.. Periods[Math.Max(before, 0)..(after + 1)].Select(period => timeMs - period.OffsetMs)];
+        long minClusterMs = candidates.Min();
+        long minRevision = RevisionBefore(before + 1);
+        long maxRevision = RevisionBefore(after);
+
+        // An election raises the true offset by an unknown amount. Only an earlier trusted clock can say how low the
+        // offset was before, and so how late the cluster time may be.
+        bool hasUnknownOffset = before < 0 && Clocks[0].Elections != Clocks[after].Elections;
+        long maxClusterMs = hasUnknownOffset ? long.MaxValue : candidates.Max();
+
+        // The revisions before the first period have no time, so any of them may be meant.
+        if (before < 0 && minClusterMs < Periods[0].ClusterTimeMs)
+        {
+            maxClusterMs = Math.Max(maxClusterMs, Periods[0].ClusterTimeMs);
+            return new ClockBounds(long.MinValue, maxClusterMs, MinRevision: 1, maxRevision);
+        }
+
+        return new ClockBounds(minClusterMs, maxClusterMs, minRevision, maxRevision);
     }
 
     /// <summary>

@@ -118,6 +118,7 @@ internal sealed class IdempotencyTable(LeaseTable leases) : StateTable
     /// <summary>Marks a session's results up to this sequence number as no longer needed, and evicts them.</summary>
     internal void Settle(long account, KvLease session, long upTo)
     {
+        // A lease is immutable, so session.SettledUpTo keeps its old value, where the loop can stop.
         leases.Settle(session.Id, upTo);
         for (long sequence = upTo; sequence > Math.Max(session.SettledUpTo, upTo - SettledAtOnce); sequence--)
         {

@@ -121,6 +121,7 @@ internal sealed class QuotaTable : StateTable
             _storedBytes += TableView.RecordHeaderBytes + quota.EncodedBytes;
         }
 
+        // The meters from here on may have moved, or got another enclosing quota. Earlier ones cannot lie in this one.
         for (; position < _meters.Count; position++)
         {
             QuotaUsageMeter meter = _meters[position];

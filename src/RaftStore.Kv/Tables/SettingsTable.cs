@@ -38,6 +38,9 @@ internal sealed class SettingsTable : StateTable
 
         _restored = id;
         long value = BinaryPrimitives.ReadInt64LittleEndian(record[sizeof(int)..]);
+
+        // Above the maximum, only KvLimits.None can be allowed. The setting's minimum binds only commands; here
+        // AreValid checks the lower bounds.
         if (value < 0 || (value > setting.Max && !setting.Allows(value)))
         {
             return false;

@@ -8,7 +8,9 @@ namespace RaftStore.Node.Bootstrap;
 /// <para>
 /// An initial member goes through three states: <i>empty</i>, <i>forming</i> and <i>formed</i>. The forming and formed
 /// states are recorded in the member's identity on disk, with the cluster id. The first initial member by name is the
-/// coordinator. Every initial member repeatedly sends its <see cref="BootstrapStatus"/> to every other.
+/// coordinator. Every initial member repeatedly sends its <see cref="BootstrapStatus"/> to every other. A status is
+/// <i>verified</i> if it echoes the receiver's random <i>challenge</i>, which proves that it is not from before the
+/// sender's last restart. A node has <i>met</i> a member whose verified status has the same list and is not formed.
 /// </para>
 /// <list type="number">
 /// <item>The coordinator waits until all initial members have met each other and report the same member list, and none

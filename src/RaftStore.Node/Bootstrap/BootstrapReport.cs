@@ -9,6 +9,10 @@ internal static class BootstrapReport
     /// <summary>An initial member is reported as missing after this long (several rounds) without a message.</summary>
     private const long SilentAfterMs = 3000;
 
+    /// <remarks>
+    /// Each step runs only if the earlier ones found nothing. So after <see cref="DescribeMissing"/>, every peer has a
+    /// verified status.
+    /// </remarks>
     public static string Describe(
         string name,
         Configuration initialMembers,

@@ -18,6 +18,11 @@ namespace RaftStore.Node.Bootstrap;
 /// <see cref="BootstrapProtocol"/>.
 /// </para>
 /// <para>
+/// A firm node <em>releases</em> its choice and starts again if the chosen members stop agreeing, or if a formed
+/// cluster with other members responds. Once the choice is on disk, it is <em>pinned</em> and never released. A node
+/// that is not firm and finds a formed cluster <em>joins</em> it, and makes no more choices.
+/// </para>
+/// <para>
 /// <b>Two nodes cannot bootstrap with different member lists once either has probed the other.</b> Suppose that node A
 /// probes node B, and commits to a member list in that same round. Node A commits only if B reported the same list, so
 /// B could choose a different list only after the probe. Node B also learned about node A from the probe. Before
@@ -127,6 +132,7 @@ public sealed class PeerDiscovery(string name, string peerAddress, ulong incarna
     {
         lock (_gate)
         {
+            // DNS lists this node too. Its incarnation tells it apart from another node with the same name.
             PeerInfo[] others =
             [
                 .. results
@@ -183,6 +189,8 @@ public sealed class PeerDiscovery(string name, string peerAddress, ulong incarna
     private DiscoveryStep? DecideOnFormedCluster(PeerInfo[] others, long nowMs)
     {
         PeerInfo[] formed = [.. others.Where(node => node.Stage == NodeStage.Formed)];
+
+        // If all formed nodes are on this node's committed list, they have only finished the same bootstrap earlier.
         bool isOurs = _isFirm && Array.TrueForAll(formed, node => _choice!.FindByName(node.Name) is not null);
         if (formed.Length == 0 || _isPinned || isOurs)
         {
@@ -265,6 +273,9 @@ public sealed class PeerDiscovery(string name, string peerAddress, ulong incarna
         PeerInfo? dissenter = others.FirstOrDefault(node =>
             IsCandidate(node) && (node.InitialMembers is null || !InitialCluster.AreEqual(node.InitialMembers, choice))
         );
+
+        // A new choice needs one more round, because only later responses count. So does a node that has probed this
+        // one during the round, and has not been asked yet.
         if (isNew || dissenter is not null || _known.Values.Any(candidate => !candidate.WasProbed))
         {
             return Wait($"{DescribeFound("")}; waiting for {dissenter?.Name ?? "all"} to agree");

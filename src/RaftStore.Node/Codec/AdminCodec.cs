@@ -72,6 +72,7 @@ internal static class AdminCodec
             return new AdminResponse(envelope.From, envelope.To, envelope.Term, record.RequestId, Outcome: null);
         }
 
+        // TooSmall is the highest result that is sent between nodes.
         return record.Result <= (uint)AdminResult.TooSmall
             ? new AdminResponse(
                 envelope.From,

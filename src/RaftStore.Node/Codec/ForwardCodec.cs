@@ -140,7 +140,7 @@ internal static class ForwardCodec
             return null;
         }
 
-        long commandBytes = reader.Remaining - (count * CommandHeaderBytes);
+        long commandAndTraceBytes = reader.Remaining - (count * CommandHeaderBytes);
         ForwardedCommand[] commands = new ForwardedCommand[count];
         for (int i = 0; i < commands.Length; i++)
         {
@@ -161,7 +161,7 @@ internal static class ForwardCodec
         }
 
         // The rest of the frame holds trace contexts.
-        commandBytes -= reader.Remaining;
+        long commandBytes = commandAndTraceBytes - reader.Remaining;
         Dictionary<ulong, ActivityContext>? traces = null;
         while (reader.Remaining > 0)
         {
@@ -189,6 +189,8 @@ internal static class ForwardCodec
     public static ForwardResponse? DecodeResponse(FrameEnvelope envelope, ref FrameReader reader)
     {
         uint count = reader.UInt32();
+
+        // The applied index may follow the results, and does not count towards FrameBytes.
         if (
             count == 0
             || count > (uint)(reader.Remaining / ResultHeaderBytes)

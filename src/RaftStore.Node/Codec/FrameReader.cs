@@ -29,6 +29,7 @@ internal ref struct FrameReader(ReadOnlyMemory<byte> message)
 
     /// <summary>
     /// Computes the checksum stored at offset 8, which covers the frame's head (everything before the log batches).
+    /// Bytes 8 to 11, the checksum itself, are left out.
     /// </summary>
     public static uint ChecksumOf(ReadOnlySpan<byte> head) => Crc32C.Append(Crc32C.Compute(head[12..]), head[..8]);
 

@@ -81,6 +81,8 @@ internal static class WireRecords
         }
 
         List<ClusterMemberView> members = new(records.Length);
+
+        // In an index or a time, -1 means unknown. Zone is the highest value of SpareWait.
         foreach (MemberStatusRecord record in records)
         {
             bool isValid =

@@ -32,7 +32,7 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
     private readonly SortedDictionary<long, HashVotes> _votes = [];
     private long _nextReportMs;
 
-    // The index of the newest recorded hash that Applied has reported.
+    // The index of the newest recorded hash that was reported at once.
     private long _broadcastIndex;
 
     // The applied index at the last periodic report.
@@ -52,7 +52,9 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
 
     public override void Register(InputRouter inputs) => inputs.Add<StateHashReport>(Handle);
 
-    /// <summary>Reports newly recorded hashes at once.</summary>
+    /// <summary>
+    /// The store records its hash at regular indexes, the same on all members. This reports a new one at once.
+    /// </summary>
     public override void Applied()
     {
         KvStore store = applier.Store!;
@@ -107,6 +109,7 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
             return;
         }
 
+        // A read replica gets this node's hash if it asks, but its own hash is no vote.
         if (context.Core.Configuration.IsReadReplica(report.From))
         {
             if (report.WantsResponse && OwnHashAt(report.State.Index, store) is { } hash)
@@ -191,13 +194,12 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
         {
             _disputedIndex = index;
             _disputeEndsMs = context.NowMs + context.Options.Raft.MaxElectionTimeoutMs;
+
+            // Broadcast calls this method again, which then finds the dispute already open.
             Broadcast(new StateHash(index, votes.Own!), wantsResponse: true);
         }
 
-        if (_disputedIndex >= 0)
-        {
-            Decide(_disputedIndex);
-        }
+        Decide(_disputedIndex);
     }
 
     /// <summary>Quarantines this node if the reported hashes show that its own state is corrupt.</summary>

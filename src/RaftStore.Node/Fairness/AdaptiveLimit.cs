@@ -29,9 +29,17 @@ public sealed class AdaptiveLimit(long minSeats, long maxSeats, TimeSpan targetD
 
     private readonly long _targetUs = (long)targetDelay.TotalMicroseconds;
     private double _seats = minSeats;
+
+    // The base latency: the lowest one since the estimate was last renewed.
     private long _baseUs = long.MaxValue;
+
+    // A drain lowers the limit to its minimum for one round trip, so that the queues empty. These are the start of the
+    // current drain, and the time by which the queues have filled again after the last one.
     private long _drainsSinceUs = NotDraining;
     private long _refilledUs;
+
+    // The current period: its start, the total apply time at its start, its lowest latency, and whether the limit was
+    // above twice its minimum.
     private long _periodStartUs;
     private long _periodStartApplyUs;
     private long _periodMinUs = long.MaxValue;
@@ -70,7 +78,7 @@ public sealed class AdaptiveLimit(long minSeats, long maxSeats, TimeSpan targetD
         }
 
         // Allow twice the base latency: even under light load, a request may first have to wait for a log sync or
-        // ReadIndex round that is already running.
+        // ReadIndex round that is already running. The growth is negative if the latency is above what is allowed.
         double growth = (((2.0 * _baseUs) + _targetUs) / latencyUs) - 1;
         if (growth < 0 || (isBinding && _drainsSinceUs == NotDraining && grantedUs >= _refilledUs))
         {

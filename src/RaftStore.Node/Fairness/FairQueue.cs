@@ -19,17 +19,19 @@ internal sealed class FairQueue
     /// </summary>
     private const int QueueBits = 13;
 
+    /// <summary>The number of queues that each connection may use.</summary>
     private const int HandSize = 4;
 
     private readonly Dictionary<int, FlowQueue> _queues = [];
     private readonly Dictionary<string, ClientQueueUsage> _clients = [];
 
     /// <summary>
-    /// The queues that have requests, by the virtual finish time of their first request. Ties are served in order of
-    /// arrival.
+    /// The queues that have requests, by the virtual finish time of their first request. Ties are served in the
+    /// order in which the queues were scheduled.
     /// </summary>
     private readonly PriorityQueue<FlowQueue, (long Finish, long Sequence)> _active = new();
 
+    // The latest virtual start time of a dispatched request. An idle queue starts here, so it saves up no credit.
     private long _virtualTime;
     private long _sequence;
 
@@ -68,10 +70,12 @@ internal sealed class FairQueue
         FlowQueue queue = _active.Dequeue();
         QueuedRequest request = queue.First;
         _virtualTime = Math.Max(_virtualTime, queue.Start);
+
+        // Finish is above Start only if an extra cost was charged after the queue was scheduled. Keep that charge.
         queue.Finish = Math.Max(queue.Start, queue.Finish) + (request.Cost * queue.Weight);
         queue.Requests.RemoveFirst();
         Account(request, -1);
-        Reactivate(queue);
+        OnFirstRemoved(queue);
         return request;
     }
 
@@ -85,7 +89,7 @@ internal sealed class FairQueue
         if (wasFirst)
         {
             _active.Remove(queue, out _, out _);
-            Reactivate(queue);
+            OnFirstRemoved(queue);
         }
 
         return node.Value;
@@ -120,6 +124,8 @@ internal sealed class FairQueue
     private FlowQueue ShortestQueue(int connection)
     {
         FlowQueue? shortest = null;
+
+        // The hand is the connection's set of queues. Each group of bits in the hash is the number of one of them.
         ulong hand = SplitMix64.Mix(unchecked((ulong)connection));
         for (int i = 0; i < HandSize; i++, hand >>= QueueBits)
         {
@@ -154,7 +160,10 @@ internal sealed class FairQueue
         _active.Enqueue(queue, (queue.Start + (queue.First.Cost * queue.Weight), _sequence++));
     }
 
-    private void Reactivate(FlowQueue queue)
+    /// <summary>
+    /// Ends the owner's occupation of the queue, and schedules the queue's next request, if there is one.
+    /// </summary>
+    private void OnFirstRemoved(FlowQueue queue)
     {
         ChangeClient(queue.Owner!, waiting: 0, queues: -1);
         if (queue.Requests.Count > 0)

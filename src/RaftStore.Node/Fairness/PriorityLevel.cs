@@ -22,10 +22,13 @@ public readonly record struct PriorityLevelStats(
 /// soon as one seat is free, even if the request needs several seats. While the queue is empty, starting and finishing
 /// a request needs no lock and no allocation. Thread-safe.
 /// </summary>
-/// <remarks>Writes release their seats all at once when their group commit completes, so even the first queued request
-/// could wait almost a whole commit. To avoid that wait, a cheap request at the head of the queue may use a small
-/// reserve of seats above the concurrency limit. The FQ-CoDel packet scheduler (RFC
-/// 8290) gives a similar priority to senders with little traffic.</remarks>
+/// <remarks>
+/// Writes release their seats all at once when their group commit completes, so even the first queued request could
+/// wait almost a whole commit. To avoid that wait, a cheap request at the head of the queue may use a small reserve of
+/// seats above the concurrency limit. The FQ-CoDel packet scheduler (RFC 8290) gives a similar priority to senders with
+/// little traffic. Long reads run in time slices, and take a seat for each. A level is throttled by lowering its limit
+/// and by pausing after each slice (<c>ScanPacer</c>).
+/// </remarks>
 public sealed class PriorityLevel : IDisposable
 {
     /// <summary>How often waiting requests are checked for timeouts.</summary>
@@ -39,8 +42,12 @@ public sealed class PriorityLevel : IDisposable
     private readonly ITimer _sweeper;
     private readonly long _startedTimestamp;
     private readonly long _startedUs;
+
+    // The seats in use within the limit, and in the reserve above it.
     private long _usedSeats;
     private long _usedReserve;
+
+    // A copy of the queue's length that can be read without the lock.
     private int _waiting;
     private bool _isSweeping;
     private (long Queued, long Rejected, long WaitedUs) _totals;
@@ -150,6 +157,8 @@ public sealed class PriorityLevel : IDisposable
             request.ArrivedUs = NowUs;
             _fairQueue.Enqueue(request);
             _totals.Queued++;
+
+            // A request that would be served next, and is cheap enough to fit in the reserve, starts at once.
             if (_fairQueue.Next == request && Volatile.Read(ref _usedReserve) + request.Cost <= ReserveSeats)
             {
                 Start(_fairQueue.Dequeue(), request.ArrivedUs, isReserve: true);
@@ -158,7 +167,7 @@ public sealed class PriorityLevel : IDisposable
             while (_fairQueue.Count > MaxWaiting || _fairQueue.Bytes > MaxWaitingBytes)
             {
                 // Reject a request from the queue with the largest backlog, rather than the request that has just
-                // arrived.
+                // arrived. If only the memory limit is exceeded, the rejected request must hold memory.
                 FairQueue.FlowQueue? queue = _fairQueue.MostExpensiveQueue(needsBytes: _fairQueue.Count <= MaxWaiting);
                 if (queue is null)
                 {
@@ -186,7 +195,10 @@ public sealed class PriorityLevel : IDisposable
     {
         Interlocked.Add(ref seats.IsReserve ? ref _usedReserve : ref _usedSeats, -seats.Count);
         bool hasWaiters = Volatile.Read(ref _waiting) > 0;
-        if (isSample && _limit.Record(seats.Count, seats.GrantedUs, NowUs, hasWaiters))
+
+        // The sample adapts the limit. If it was too slow, the background level must also give way.
+        bool wasSlow = isSample && _limit.Record(seats.Count, seats.GrantedUs, NowUs, hasWaiters);
+        if (wasSlow)
         {
             Background?.SlowDown();
         }

@@ -124,8 +124,10 @@ public sealed class QueuedRequest(PriorityLevel level, RequestFlowId flow, long 
     /// </summary>
     internal void Schedule() => Offload.Resume(this, _context);
 
+    // Always false without a maximum wait, because a comparison with null is false.
     internal bool HasExpired(long nowUs) => (nowUs - ArrivedUs) / 1000 >= MaxWaitMs;
 
+    // Enqueue has thrown. If the request is not in a queue, nothing else would ever resume its caller.
     private void RejectUnlessQueued()
     {
         if (Queue is null)

@@ -34,8 +34,8 @@ public sealed record PeerIdentity(
 public static class HandshakeRules
 {
     /// <summary>
-    /// The versions of the peer protocol that this program supports. They are its rules versions, so two builds connect
-    /// exactly if they can apply the same log.
+    /// The range of peer protocol versions that this program supports. It is the range of its
+    /// <see cref="RulesVersion"/>s, so two builds connect exactly if they can apply the same log.
     /// </summary>
     public const uint MinVersion = (uint)RulesVersion.Oldest;
 
@@ -49,7 +49,7 @@ public static class HandshakeRules
     public const int MaxClientAddressLength = 1024;
 
     /// <summary>
-    /// The maximum number of characters to show from a refusal reason. The reason is truncated because it comes from an
+    /// The longest refusal reason that is shown, in characters. A longer one is left out, because it comes from an
     /// untrusted peer.
     /// </summary>
     public const int MaxReasonLength = 1024;

@@ -32,7 +32,7 @@ internal sealed class QuotaUpdater(LoopContext context, MemberPoller poller, Job
                 || bytes >= NeededByMember(learner, store.Current, store.Current.Limits.MemoryQuotaBytes);
         }
 
-        // A promotion is waiting.
+        // A promotion is waiting for the answer, so ask the learner soon.
         poller.Hurry();
         return null;
     }
@@ -46,6 +46,7 @@ internal sealed class QuotaUpdater(LoopContext context, MemberPoller poller, Job
             context.SmallMembers = [];
         }
 
+        // Start polling once this node leads and has applied the entries of earlier terms. Each report calls Update.
         if (context.Options.MemoryQuotaBytes > 0 && proposer.IsFree)
         {
             poller.Start();

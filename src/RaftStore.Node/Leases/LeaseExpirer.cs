@@ -79,13 +79,18 @@ internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Ap
                 return Never;
             }
 
-            // Both waits count from _seenMs. A wait of Never - _seenMs makes the result Never.
+            // The next entry either expires leases or only advances the cluster time. Both waits count from _seenMs.
+            // A wait of Never - _seenMs makes the result Never.
             long untilExpiryMs = store.ExpiryMs(context.Core.Term) - applier.ClusterTimeMs;
             long untilTimeEntryMs = store.HasExpiringLeases ? TimeIntervalMs : Never - _seenMs;
             return _seenMs + Math.Min(untilExpiryMs, untilTimeEntryMs);
         }
     }
 
+    /// <summary>
+    /// The interval between entries that advance the cluster time. It is as long as this node had led at the last
+    /// entry, so it doubles with each of them.
+    /// </summary>
     private long TimeIntervalMs => Math.Clamp(_seenMs - _followedMs, MinTimeIntervalMs, MaxTimeIntervalMs);
 
     public override void Submit()
@@ -98,6 +103,7 @@ internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Ap
             _progressMs = context.NowMs;
         }
 
+        // Check for a stall before the progress is updated below, which would hide a stall that has just ended.
         if (context.NowMs - _progressMs > StallMs)
         {
             _pausedUntilMs = context.NowMs + PauseMs;
@@ -124,6 +130,7 @@ internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Ap
             return;
         }
 
+        // Nothing expires now. An empty entry still advances the cluster time.
         if (idleMs >= TimeIntervalMs && (store.HasExpiringLeases || overdueMs >= 0))
         {
             proposer.TryProposeEmpty(freesSpace: true);
@@ -136,9 +143,12 @@ internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Ap
 
         // Leases that end by the cutoff expire. The cutoff must come before the end of every lease that a pending entry
         // changes, because nobody has checked when its holder got a response. A grant or a renewal ends at least the
-        // shortest TTL after the last applied entry. A checkpoint may end a lease at its own time.
+        // shortest TTL after the last applied entry. A checkpoint may end a lease at its own time, so the cutoff then
+        // stays just before the last applied entry.
         long aheadMs = renewals.IsCheckpointing ? -1 : Math.Min(idleMs, KvLease.MinTtlMs - 1);
         long cutoffMs = store.FindExpiryCutoff(applier.ClusterTimeMs + aheadMs, work, _mayEnd);
+
+        // A cutoff before the first due time would expire nothing.
         if (cutoffMs < Math.Max(0, store.ExpiryMs(context.Core.Term)))
         {
             return false;

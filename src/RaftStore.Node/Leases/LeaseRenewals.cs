@@ -77,6 +77,7 @@ internal sealed class LeaseRenewals(LoopContext context, JobProposer proposer, A
             StepDown();
         }
 
+        // The proposer is free on a leader that has applied all entries of earlier terms, and its own last checkpoint.
         if (!proposer.IsFree || applier.Store is not { } store)
         {
             return;
@@ -84,6 +85,7 @@ internal sealed class LeaseRenewals(LoopContext context, JobProposer proposer, A
 
         if (_term == 0)
         {
+            // Take over as the leader.
             _term = context.Core.Term;
             _inheritedMs = ResponseMs;
             _nextInherited = long.MinValue;
@@ -101,6 +103,7 @@ internal sealed class LeaseRenewals(LoopContext context, JobProposer proposer, A
 
     private LeaseTime Handle(KvView view, long id, bool renews)
     {
+        // In the result, a LoggedMs of -1 says that the lease cannot be renewed in memory now.
         if (!_leases.TryGetValue(id, out Renewal? lease))
         {
             KvLease? logged = view.Table<LeasesView>().Find(id);
@@ -131,6 +134,8 @@ internal sealed class LeaseRenewals(LoopContext context, JobProposer proposer, A
     {
         // Take one id more than fits in a command. The next call starts at that id.
         long[] ids = [.. store.FindLeasesInMemory(fromId).Take(CheckpointLeasesCommand.MaxCount + 1)];
+
+        // A lease in _leases was renewed through the log in this term, so it no longer counts as inherited.
         if (!TryCheckpoint([.. ids.Take(CheckpointLeasesCommand.MaxCount).Where(id => !_leases.ContainsKey(id))]))
         {
             return false;
@@ -184,6 +189,9 @@ internal sealed class LeaseRenewals(LoopContext context, JobProposer proposer, A
         return true;
     }
 
+    /// <summary>
+    /// Called by the store when an entry renews a lease that then lives in memory, or checkpoints or ends such a lease.
+    /// </summary>
     private void Changed(KvLease logged, bool isRenewedInMemory)
     {
         if (!isRenewedInMemory)

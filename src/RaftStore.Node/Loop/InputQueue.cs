@@ -35,12 +35,21 @@ internal sealed class InputQueue(NodeOptions options)
 
     private int _fillingCount;
     private int _takenCount;
+
+    // The unfinished requests and the bytes of their commands. They count until the loop releases them.
     private int _waiters;
     private long _heldBytes;
+
+    // These count only until the loop takes the inputs.
     private long _frameBytes;
     private int _controlRequests;
+
+    // A closed queue refuses new reads and writes. A stopped queue also refuses control requests, and no longer blocks
+    // in Wait.
     private bool _isClosed;
     private bool _isStopped;
+
+    // Whether the loop is blocked in Wait, and whether a new read ends that wait.
     private bool _isLoopWaiting;
     private bool _readsWakeLoop = true;
 

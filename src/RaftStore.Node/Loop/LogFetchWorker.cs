@@ -81,6 +81,8 @@ public sealed class LogFetchWorker
             // Damage to old log entries is not fatal: they are already applied, so a new snapshot makes them
             // unnecessary.
             _inputs.AddEvent(new DamagedLog(request.UpTo, damage.Diagnosis));
+
+            // Respond as if the log began after the damage, so that the follower gets a snapshot.
             _inputs.AddEvent(new LogFetchResponse(request, null, [], request.UpTo));
         }
 

@@ -104,6 +104,9 @@ internal sealed class LogState
         for (long cost = 0; count < batches.Length; count++)
         {
             cost += CostOf(batches[count].LengthBytes);
+
+            // CostOf is a pessimistic estimate. If it also applied to a write that is alone, a large batch could be
+            // refused although the log has space for it.
             bool isOnlyWrite = count == 0 && IsIdle;
             long neededBytes = isOnlyWrite ? batches[0].LengthBytes : cost;
             if (!FitsAbove(_reserveBytes / 4, neededBytes))

@@ -129,6 +129,7 @@ internal sealed class LoopContext
         }
         else
         {
+            // If the state in memory is good, lost files are the only possible reason for the refusal.
             Core.ForbidLeading(HasGoodState ? StepDownReason.FilesLost : StepDownReason.StateCorrupt);
         }
     }

@@ -65,14 +65,16 @@ internal sealed class ClusterStatusHandler(LoopContext context, PeerRpc rpc, App
         List<ClusterMemberView> members = new(core.Configuration.Members.Length);
         foreach (Member member in core.Configuration.Members)
         {
-            bool votes = core.Configuration.KeepsVote(member.Id);
-            bool voted = core.Configuration.IsJoint ? core.Configuration.OutgoingIds.Contains(member.Id) : votes;
+            bool votesAfterChange = core.Configuration.KeepsVote(member.Id);
+            bool votedBeforeChange = core.Configuration.IsJoint
+                ? core.Configuration.OutgoingIds.Contains(member.Id)
+                : votesAfterChange;
             bool isTooSmall = context.SmallMembers.Any(small => small.Id == member.Id);
             members.Add(
                 ViewOf(member, progress) with
                 {
-                    IsIncoming = votes && !voted,
-                    IsOutgoing = voted && !votes,
+                    IsIncoming = votesAfterChange && !votedBeforeChange,
+                    IsOutgoing = votedBeforeChange && !votesAfterChange,
                     IsTooSmall = isTooSmall,
                 }
             );
@@ -81,6 +83,7 @@ internal sealed class ClusterStatusHandler(LoopContext context, PeerRpc rpc, App
         return new ClusterView(context.IsLeader, core.Leader, core.Term, core.CommitIndex, members);
     }
 
+    /// <summary>Only the leader knows the other members' progress. An unknown value is -1.</summary>
     private ClusterMemberView ViewOf(Member member, IReadOnlyList<MemberProgress> progress)
     {
         bool isVoter = context.Core.Configuration.IsVoter(member.Id);

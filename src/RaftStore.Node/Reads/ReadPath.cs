@@ -131,6 +131,8 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
         }
 
         ReadId id = new((long)context.Ids.Next());
+
+        // No read is pending, so the swap makes the waiting reads pending, and leaves none waiting.
         SwapLists();
         _pendingId = id;
         _asked = (core.Leader, core.Term);

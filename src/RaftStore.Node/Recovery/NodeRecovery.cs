@@ -89,7 +89,9 @@ public static class NodeRecovery
             CommitIndex = found.CommitIndex,
             NowMs = nowMs,
         };
-        bool hasOldSnapshot = snapshots.Latest is { } latest && latest.Key != directory.Keys.Current;
+
+        // Files with an old encryption key remain until a new snapshot covers them.
+        bool snapshotHasOldKey = snapshots.Latest is { } latest && latest.Key != directory.Keys.Current;
         NodeInitialState start = new(
             initial,
             replay.Store,
@@ -100,7 +102,7 @@ public static class NodeRecovery
             microseconds
         )
         {
-            LastIndexOfOldKeys = log.LastIndexOfOldKeys ?? (hasOldSnapshot ? replay.Snapshot.Index : null),
+            LastIndexOfOldKeys = log.LastIndexOfOldKeys ?? (snapshotHasOldKey ? replay.Snapshot.Index : null),
         };
         return new RecoveredNode(start, log, found);
     }

@@ -195,6 +195,7 @@ public sealed record QuorumLossRecovery
             }
         }
 
+        // The replay keeps no batches, so its base configuration is always that of the last batch.
         private StateReplay Load(SnapshotStore snapshots) =>
             new(snapshots, identity.InitialMembers, maxKeptBytes: 0)
             {

@@ -41,6 +41,8 @@ internal sealed class CoreInputHandler(
         inputs.Add<LogFetchResponse>(_core.LogFetched);
         inputs.Add<InstallSnapshotResponse>(_core.Step);
         inputs.Add<ShutdownInput>(_ => _core.Drain());
+
+        // This input only ends the loop's sleep.
         inputs.Add<WakeInput>(_ => { });
         inputs.Add<MemoryPressureInput>(report => context.IsLowOnMemory = report.IsLow);
     }

@@ -75,6 +75,8 @@ internal sealed class EventLoop
     /// <inheritdoc cref="Replica.PlanSleep"/>
     public long PlanSleep()
     {
+        // Find the earliest time at which a component is due. Nothing can run before the next tick, so the search ends
+        // there.
         long dueMs = _context.NowMs + MaxSleepMs;
         for (int i = 0; i < _ordered.Length && dueMs > _nextTickMs; i++)
         {

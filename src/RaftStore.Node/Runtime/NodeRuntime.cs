@@ -9,6 +9,11 @@ namespace RaftStore.Node.Runtime;
 /// Runs a <see cref="Replica"/> in production: one thread runs the event loop, and one writes the log (ADR 17). A third
 /// handles snapshots, and a fourth reads old entries for lagging followers.
 /// </summary>
+/// <remarks>
+/// <see cref="Stop"/> signals the threads in order: first the two workers (snapshots and old entries), then the event
+/// loop, and last the log's thread, which syncs all that the loop has queued. After a fatal error, <see cref="Halt"/>
+/// ends them all at once, and nothing more is synced.
+/// </remarks>
 public sealed class NodeRuntime : IDisposable
 {
     /// <summary>How often to check whether delayed log writes may continue, or whether a thread has ended.</summary>
@@ -35,15 +40,18 @@ public sealed class NodeRuntime : IDisposable
     private readonly LogWriter _log;
     private readonly Supervisor _supervisor;
     private readonly NodeClock _clock;
+
+    // Set when the node stops. Threads sleep by waiting for this event, so that stopping ends their sleep.
     private readonly ManualResetEventSlim _workersStopped = new();
+
     private readonly ActiveClientCounter _clients;
     private readonly IProcessTuning? _tuning;
     private readonly List<Thread> _threads = [];
     private int _isFatal;
     private int _writesFinished;
     private volatile int _logStallMs;
-    private volatile bool _isStopping;
-    private volatile bool _isLoopOver;
+    private volatile bool _mustLoopEnd;
+    private volatile bool _hasLoopEnded;
     private long _nextLoadSampleMs;
 
     /// <summary>Prepares the runtime without starting its threads.</summary>
@@ -69,7 +77,8 @@ public sealed class NodeRuntime : IDisposable
         _log = log;
         _supervisor = supervisor;
 
-        // These two callbacks make a worker thread sleep. They throw as soon as the node stops.
+        // These two callbacks make a thread sleep: the first for the rate limit of snapshots, and the second until lost
+        // files are looked for again. They throw as soon as the node stops, which RunUntilStopped expects.
         _replica.SnapshotWorker.WaitUntil = timeMs =>
         {
             long waitMs = Math.Max(0, timeMs - _clock.NowMs);
@@ -108,7 +117,9 @@ public sealed class NodeRuntime : IDisposable
 
     private bool IsFatal => Volatile.Read(ref _isFatal) != 0;
 
-    /// <summary>A number that changes while the disk makes progress.</summary>
+    /// <summary>
+    /// A number that changes while the disk makes progress, with log writes or with writing lost files again.
+    /// </summary>
     private int DiskProgress => Volatile.Read(ref _writesFinished) + (_log.Files?.Progress ?? 0);
 
     /// <summary>Starts the threads.</summary>
@@ -147,7 +158,7 @@ public sealed class NodeRuntime : IDisposable
         }
 
         StopWorkers();
-        _isStopping = true;
+        _mustLoopEnd = true;
         _replica.EndWaiting();
         bool haveEnded = _threads.TrueForAll(JoinUnlessDiskHangs);
         _threads.Clear();
@@ -165,16 +176,19 @@ public sealed class NodeRuntime : IDisposable
     {
         // Count the Join attempts instead of reading a clock. If the timeout used a clock, a suspended process would
         // look like a hung disk.
-        int finished = DiskProgress;
+        int progress = DiskProgress;
         int waits = 0;
         while (thread != Thread.CurrentThread && !thread.Join(PollMs))
         {
-            if (finished != DiskProgress)
+            if (progress != DiskProgress)
             {
-                finished = DiskProgress;
+                progress = DiskProgress;
                 waits = 0;
+                continue;
             }
-            else if (++waits > DiskHangMs / PollMs)
+
+            waits++;
+            if (waits > DiskHangMs / PollMs)
             {
                 return false;
             }
@@ -206,7 +220,7 @@ public sealed class NodeRuntime : IDisposable
     private void RunEventLoop()
     {
         _isEventLoopThread = true;
-        while (!_isStopping && !IsFatal)
+        while (!_mustLoopEnd && !IsFatal)
         {
             SampleLoad();
             _replica.RunOnce(_clock.NowMs, _clock);
@@ -215,12 +229,13 @@ public sealed class NodeRuntime : IDisposable
 
         if (!IsFatal)
         {
+            // Handle the inputs that are still queued, and fail the requests that remain unfinished.
             _replica.RunOnce(_clock.NowMs, _clock);
             _replica.AbandonWaiters();
 
             // From here on, the event loop starts no new log writes. Writes that have already started are completed and
             // synced before the threads end.
-            _isLoopOver = true;
+            _hasLoopEnded = true;
             _log.Stop();
         }
     }
@@ -245,8 +260,8 @@ public sealed class NodeRuntime : IDisposable
         while (!IsFatal)
         {
             // Read the flag first, so that the last pass sees every write that the event loop has queued.
-            bool isLast = _isLoopOver;
-            StallLog();
+            bool isLast = _hasLoopEnded;
+            DelayLogIfFaultInjected();
             if (_log.RunOnce() is { } completion)
             {
                 Volatile.Write(ref _writesFinished, _writesFinished + 1);
@@ -254,7 +269,7 @@ public sealed class NodeRuntime : IDisposable
             }
             else if (isLast)
             {
-                // This is the last chance for files that have just vanished.
+                // If another program has just deleted files of this node, write them again while they are still open.
                 _log.Files?.Check();
                 return;
             }
@@ -265,7 +280,7 @@ public sealed class NodeRuntime : IDisposable
         }
     }
 
-    private void StallLog()
+    private void DelayLogIfFaultInjected()
     {
         long sinceMs = _supervisor.NowMs;
         while (_supervisor.NowMs - sinceMs < _logStallMs && _log.HasWork && !_workersStopped.IsSet)

@@ -19,7 +19,8 @@ internal sealed class ReadyHandler(
 )
 {
     /// <summary>
-    /// With more to apply, a commit is announced at once, so that the followers apply at the same time as the leader.
+    /// The leader defers the announcement of a commit only if it has at most this much to apply. With more, it
+    /// announces at once, so that the followers apply at the same time as the leader.
     /// </summary>
     private const int MaxQuickApplyBytes = 64 << 10;
 
@@ -42,6 +43,8 @@ internal sealed class ReadyHandler(
         // Send before writing to disk, so that the peers and this node's disk work at the same time.
         foreach (Message message in ready.Messages)
         {
+            // A heartbeat without a round only announces a commit. It can wait until the end of the iteration, because
+            // the response to a forwarded write may make it redundant.
             if (message is Heartbeat { ReadRound: 0 } announcement && context.Core.UnappliedBytes <= MaxQuickApplyBytes)
             {
                 context.Outbox.Defer(announcement);

@@ -92,6 +92,7 @@ internal sealed class StatusPublisher
             _status = BuildStatus();
             if (!ReferenceEquals(old.Configuration, core.Configuration))
             {
+                // The members have changed, so the transport must connect to the new ones.
                 _context.Outbox.Follow(core.Configuration);
             }
         }

@@ -16,6 +16,7 @@ internal sealed class LogRetention(LoopContext context, LogState log)
     // The last indexes that the two newest snapshots cover.
     private (long Previous, long Newest) _snapshots;
 
+    // The index after which the last periodic release kept the entries.
     private long _releasedAfter;
     private long _nextReleaseMs;
 

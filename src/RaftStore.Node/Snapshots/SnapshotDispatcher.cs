@@ -108,6 +108,9 @@ internal sealed class SnapshotDispatcher(
     private void Handle(SendEndedEvent ended)
     {
         context.SnapshotTransfers.Remove(ended.Peer);
+
+        // An event of an earlier term must not remove a newer transfer. And if the core has left the transfers' term,
+        // the transfer is removed, but the core no longer waits for it.
         if (
             ended.Term != _term
             || !retention.InTransfer.Remove(ended.Peer, out long index)

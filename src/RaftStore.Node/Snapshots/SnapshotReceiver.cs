@@ -25,6 +25,7 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
     /// <summary>Handles a chunk, and reports how much of the file is complete.</summary>
     public void Handle(InstallSnapshot chunk)
     {
+        // While a complete snapshot is being checked, nothing is stored. Its sender learns that the check is under way.
         if (_lastChunk is InstallSnapshot whole)
         {
             if (whole.Snapshot.LastIncluded == chunk.Snapshot.LastIncluded)
@@ -76,7 +77,8 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
         InstallSnapshot whole = _lastChunk!;
         try
         {
-            if (_reader!.ReadNext())
+            bool wasLastPiece = _reader!.ReadNext();
+            if (wasLastPiece)
             {
                 _reader.Loader.Check();
                 EndChecking();

@@ -118,6 +118,8 @@ internal sealed class SnapshotScheduler(
     public override void Tick()
     {
         retention.ReleaseWhenDue(LatestIndex);
+
+        // A snapshot in progress keeps dropped key versions in memory. If memory is short, lift its rate limit.
         _saving?.Space.IsUrgent = applier.IsMemoryShort && applier.Store!.HasGarbage;
         if (applier.Store is not { } store)
         {
@@ -351,6 +353,7 @@ internal sealed class SnapshotScheduler(
 
         if (CanReplaceOldKeys())
         {
+            // This snapshot replaces the old keys, even if the log was truncated below the original index.
             _lastIndexOfOldKeys = applier.Last.Index;
         }
 

@@ -10,7 +10,8 @@ namespace RaftStore.Node.Snapshots;
 /// <remarks>
 /// If the follower stops responding, the sender probes the follower by sending the last byte again. An open connection
 /// is reliable and ordered, so the response to a probe shows whether all earlier bytes have arrived. For example, if 4
-/// MiB were sent and the follower acknowledges 3 MiB, the last MiB is resent.
+/// MiB were sent and the follower acknowledges 3 MiB, the last MiB is resent. A response that shows no progress
+/// may reveal a loss. The next tick then moves the window back to the acknowledged offset, as in Go-Back-N.
 /// </remarks>
 internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, int chunkBytes, long nowMs)
 {
@@ -40,17 +41,17 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
     // How much of the file had been sent at the time of each outstanding probe, in bytes.
     private readonly Queue<long> _probes = new();
 
+    // The window of chunks in flight ends at the first byte that is not sent yet. It starts at the highest offset that
+    // was acknowledged since the last resend.
     private long _nextOffset;
+    private long _windowStart;
 
     // The offset in the follower's last response. It goes back if the follower discards what it has received.
-    private long _ackedOffset;
-
-    // The start of the window: the highest acknowledged offset since the last resend.
-    private long _heldOffset;
+    private long _lastAckedOffset;
 
     // The highest offset that the follower ever acknowledged. Data that is discarded and resent does not count as
     // progress.
-    private long _maxHeldOffset;
+    private long _bestAckedOffset;
 
     private long _lastAckMs = nowMs;
     private long _lastProgressMs = nowMs;
@@ -88,26 +89,27 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
 
     /// <summary>True if a probe is due, or the window allows another chunk.</summary>
     public bool CanSend =>
-        _isProbing || (_nextOffset < LengthBytes && _nextOffset - _heldOffset < (long)WindowChunks * chunkBytes);
+        _isProbing || (_nextOffset < LengthBytes && _nextOffset - _windowStart < (long)WindowChunks * chunkBytes);
 
     /// <summary>
-    /// True if the follower discarded the complete snapshot, because it was corrupted in transit or on either node.
+    /// True if the whole file was sent, but the follower has none of it. Usually it has discarded a snapshot that was
+    /// corrupted in transit or on either node. A small file whose first chunk was lost looks the same.
     /// </summary>
-    public bool IsRefused => _ackedOffset == 0 && _nextOffset == LengthBytes;
+    public bool IsRefused => _lastAckedOffset == 0 && _nextOffset == LengthBytes;
 
     /// <summary>
     /// True if the follower has discarded the chunks received so far. A follower discards the chunks if they are
     /// corrupt or if its disk is full.
     /// </summary>
-    public bool MustRestart => _ackedOffset == 0 && _maxHeldOffset > 0;
+    public bool MustRestart => _lastAckedOffset == 0 && _bestAckedOffset > 0;
 
     /// <summary>True once this node's own file has been read completely and found intact.</summary>
     public bool IsVerified { get; set; }
 
     /// <summary>True if the follower has installed the snapshot, or does not need it.</summary>
-    public bool IsInstalled => _heldOffset == LengthBytes && !_isChecking;
+    public bool IsInstalled => _windowStart == LengthBytes && !_isChecking;
 
-    public SnapshotTransfer Progress => new(_heldOffset, LengthBytes);
+    public SnapshotTransfer Progress => new(_windowStart, LengthBytes);
 
     private long LengthBytes => File.Metadata.LengthBytes;
 
@@ -140,14 +142,14 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
     {
         _lastAckMs = nowMs;
         _isChecking = isChecking;
-        _ackedOffset = Math.Min(offset, LengthBytes);
-        if (_ackedOffset > _heldOffset)
+        _lastAckedOffset = Math.Min(offset, LengthBytes);
+        if (_lastAckedOffset > _windowStart)
         {
-            _heldOffset = _ackedOffset;
-            _nextOffset = Math.Max(_nextOffset, _heldOffset);
-            if (_heldOffset > _maxHeldOffset)
+            _windowStart = _lastAckedOffset;
+            _nextOffset = Math.Max(_nextOffset, _windowStart);
+            if (_windowStart > _bestAckedOffset)
             {
-                _maxHeldOffset = _heldOffset;
+                _bestAckedOffset = _windowStart;
                 _lastProgressMs = nowMs;
             }
 
@@ -157,11 +159,15 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
             return;
         }
 
-        // If the follower acknowledges the same offset twice, a chunk may be lost. A repeated offset does not prove a
-        // loss: it may be a late response to an earlier probe, or to a chunk that was already resent.
-        bool isProbeWithoutGap =
-            _probes.TryDequeue(out long sentBefore) && _ackedOffset >= Math.Max(sentBefore, _heldOffset);
-        _isLost |= !isProbeWithoutGap && !_isResent && !isChecking;
+        // A response without progress may mean that a chunk is lost. It is harmless if it answers the oldest probe and
+        // shows no gap, if it may be about chunks that were already resent, or if the follower is checking the file.
+        bool answersProbe = _probes.TryDequeue(out long sentBeforeProbe);
+        bool hasAllSentBeforeProbe = answersProbe && _lastAckedOffset >= Math.Max(sentBeforeProbe, _windowStart);
+        bool isHarmless = hasAllSentBeforeProbe || _isResent || isChecking;
+        if (!isHarmless)
+        {
+            _isLost = true;
+        }
     }
 
     /// <summary>Resends lost chunks, and probes a follower that has stopped responding.</summary>
@@ -181,8 +187,8 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
     /// <summary>Continues from the follower's acknowledged offset, which may have gone back to 0.</summary>
     public void Resend(long nowMs)
     {
-        _heldOffset = _ackedOffset;
-        _nextOffset = _ackedOffset;
+        _windowStart = _lastAckedOffset;
+        _nextOffset = _lastAckedOffset;
         _probes.Clear();
         _isProbing = false;
         _isLost = false;

@@ -34,7 +34,7 @@ public sealed class SnapshotWorker
     private bool _isStopped;
 
     // True if the last run left work that can continue without new input. Other threads read this field under the lock.
-    private bool _hasJob;
+    private bool _canContinue;
 
     internal SnapshotWorker(NodeOptions options, SnapshotStore store, QuarantineMarker quarantine, InputQueue inputs)
     {
@@ -72,7 +72,7 @@ public sealed class SnapshotWorker
         }
     }
 
-    private bool HasWorkLocked => _jobs.Count > 0 || _isWoken || _hasJob;
+    private bool HasWorkLocked => _jobs.Count > 0 || _isWoken || _canContinue;
 
     /// <summary>
     /// A callback that blocks until the given time, and then returns the current time. The callback enforces the rate
@@ -133,7 +133,7 @@ public sealed class SnapshotWorker
 
         lock (_gate)
         {
-            _hasJob = _receiver.CanCheck || _loader.IsInProgress || _senders.CanSend(nowMs);
+            _canContinue = _receiver.CanCheck || _loader.IsInProgress || _senders.CanSend(nowMs);
         }
 
         return worked;

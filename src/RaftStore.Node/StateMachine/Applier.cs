@@ -12,6 +12,9 @@ namespace RaftStore.Node.StateMachine;
 /// <remarks>
 /// Readers see the state only between two batches, because a snapshot can only end at a batch boundary. Entries are
 /// reported to the Raft core as applied only once they are visible to readers.
+/// A batch is first current (partly applied), then finished, and then published, which makes it visible. Several
+/// finished batches may be published together. Between batches, this class also reclaims the memory of dropped key
+/// versions. To install a snapshot, <see cref="DropState"/> comes first, and <see cref="Install"/> follows the load.
 /// </remarks>
 #pragma warning disable CA1001 // The source of the token has no timer, and nobody waits on its handle: there is nothing to dispose of.
 internal sealed class Applier
@@ -57,7 +60,7 @@ internal sealed class Applier
     private EntryBatch.Enumerator _entries;
     private bool _isInEntry;
 
-    // The store's count of grants and renewals before the current entry.
+    // The store's count of lease grants and renewals before the current entry, to tell whether the entry is one.
     private long _leaseStarts;
 
     // When the current entry began, in microseconds. Set only if there is an observer.
@@ -107,6 +110,7 @@ internal sealed class Applier
     public long ClusterTimeMs { get; private set; }
 
     /// <summary>True if there is something to apply, or memory to reclaim.</summary>
+    /// <remarks>With a limit of 0 versions, <c>Reclaim</c> only tells whether it has work.</remarks>
     public bool HasWork => CanApply || (_batch is null && _store?.Reclaim(maxVersions: 0, IsMemoryShort) == true);
 
     /// <summary>True if the store uses more than 15/16 of its memory limit.</summary>
@@ -146,7 +150,7 @@ internal sealed class Applier
 
         // If a batch spans several iterations, make it visible as soon as it is applied. Readers should not also have
         // to wait for the next batch, which may be just as slow to apply.
-        bool isOverdue = _batch is not null;
+        bool isResumedBatch = _batch is not null;
         bool isTimeOver = false;
         while (!isTimeOver && CurrentOrNextBatch() is { } batch && TryFinish(batch, endUs))
         {
@@ -156,9 +160,12 @@ internal sealed class Applier
             _counters.AppliedBatches++;
             _counters.AppliedEntries += batch.Count;
             isTimeOver = _microseconds() >= endUs;
-            if (isOverdue || isTimeOver || !CanApply || IsMemoryShort)
+
+            // Usually, consecutive batches are published together after the last one. If memory is short, each is
+            // published at once, because only then can its dropped versions be reclaimed.
+            if (isResumedBatch || isTimeOver || !CanApply || IsMemoryShort)
             {
-                isOverdue = false;
+                isResumedBatch = false;
                 Publish();
                 _appliedUs += _microseconds() - startUs;
                 _context.Options.Observer?.Applied(TimeSpan.FromMicroseconds(_appliedUs));

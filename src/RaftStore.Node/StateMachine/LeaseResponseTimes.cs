@@ -29,6 +29,8 @@ internal sealed class LeaseResponseTimes(LoopContext context) : LoopComponent
 
     // The responses that may not have been sent yet, oldest first.
     private readonly Queue<(PendingResponse Response, long AppliedMs)> _pending = new();
+
+    // The last response that was queued. Entries of one batch and one origin share it.
     private PendingResponse _newest;
 
     // The records: the proposals from cluster time _proposedMs[i] up to the next record had their responses by
@@ -72,6 +74,7 @@ internal sealed class LeaseResponseTimes(LoopContext context) : LoopComponent
 
     public override void Tick()
     {
+        // A response that is found sent below may have left only just now, so record the time before it is dequeued.
         RecordOldest();
         IReadOnlyList<MemberProgress>? members = null;
         while (

@@ -38,10 +38,27 @@ public static class WatchHistory
         long maxBytes = PieceBytes
     )
     {
+        // A message holds the wanted changes of one revision. doneBytes counts the messages that are in the list, and
+        // messageBytes the one that is being built.
         WatchedRevision message = new(after);
         long doneBytes = 0;
         long messageBytes = 0;
         int changes = 0;
+
+        // Moves the current message to the list, unless it is empty. Returns false if the message does not fit.
+        bool TryEndMessage()
+        {
+            bool fits = doneBytes + messageBytes <= maxBytes;
+            if (fits && messageBytes > 0)
+            {
+                into.Add(message);
+                doneBytes += messageBytes;
+                messageBytes = 0;
+            }
+
+            return fits;
+        }
+
         bool isComplete = reader.VisitChanges(after, (in KvChangeSpan change) =>
         {
             if (change.Item.ModRevision != message.Revision)
@@ -74,22 +91,10 @@ public static class WatchHistory
 
         if (!TryEndMessage())
         {
+            // The last message does not fit, so the next read must start with its revision.
             return (message.Revision - 1, into.Count == 0 ? messageBytes : 0);
         }
 
         return (isComplete ? reader.View.Revision : message.Revision, 0);
-
-        bool TryEndMessage()
-        {
-            bool fits = doneBytes + messageBytes <= maxBytes;
-            if (fits && messageBytes > 0)
-            {
-                into.Add(message);
-                doneBytes = doneBytes + messageBytes;
-                messageBytes = 0;
-            }
-
-            return fits;
-        }
     }
 }

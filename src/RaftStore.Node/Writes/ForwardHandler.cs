@@ -42,6 +42,9 @@ internal sealed class ForwardHandler(
         ForwardRequest request = input.Request;
         bool isMember = context.Core.Knows(request.From);
         bool leadsTerm = context.IsLeader && request.Term == context.Core.Term;
+
+        // The input queue has counted admitted commands against its limits. Each one that is not accepted must be
+        // released.
         bool isAdmitted = input.Refusal == RefusalReason.None;
         foreach (ForwardedCommand command in request.Commands)
         {
@@ -74,6 +77,7 @@ internal sealed class ForwardHandler(
             return;
         }
 
+        // For each id without a response, cache one if possible. A write that is still in progress gets none.
         foreach (ulong id in query.Ids)
         {
             if (responder.Find(query.From, id) is null && !_deduplicator.Remembers(query.Term))

@@ -105,6 +105,7 @@ internal sealed class ForwardResponder(LoopContext context)
             )
         )
         {
+            // The member learns a commit from the frame's applied index, so it needs no separate announcement.
             context.Outbox.CommitSent(to, appliedIndex);
         }
     }

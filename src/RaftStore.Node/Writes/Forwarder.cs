@@ -15,6 +15,8 @@ namespace RaftStore.Node.Writes;
 /// The caller gets its result once this node has applied the write too, so that a stale read on this node sees the
 /// write. The leader records in each entry who forwarded it. While <see cref="WriteWaiter.RecordsOrigin"/> is true,
 /// this node can therefore find the write in its own log, and does not depend on the leader's response.
+/// A write moves from the waiting list to pending when it is sent, and to committed once its result is known. It goes
+/// back to waiting if the receiver does not lead, or if a later term begins in the log without it.
 /// </remarks>
 internal sealed class Forwarder(
     LoopContext context,
@@ -78,6 +80,7 @@ internal sealed class Forwarder(
 
     public void Handle(ForwardResponse response)
     {
+        // What the leader has applied is committed. The response replaces the heartbeat that would announce it.
         context.Core.LearnCommit(response, response.AppliedIndex);
         foreach (ForwardedResult result in response.Results)
         {
@@ -113,6 +116,7 @@ internal sealed class Forwarder(
             return;
         }
 
+        // The entry has now passed, so the log has nothing more to tell, and a new term must not retry the write.
         write.RecordsOrigin = false;
         if (context.Divergence is null)
         {

@@ -51,6 +51,8 @@ internal sealed class WriteAdmission(LoopContext context, LogState log)
             return RefusalReason.Overloaded;
         }
 
+        // CostOf is a pessimistic estimate, so a write that is alone is checked by its plain size. If even that does
+        // not fit, and no space is being preallocated, waiting will not help.
         bool isAlone = _isFirst && log.IsIdle;
         long costWithIt = _logCost + LogState.CostOf(bytes);
         bool fits = log.HasSpaceFor(isAlone ? bytes : costWithIt, freesSpace);
@@ -60,6 +62,7 @@ internal sealed class WriteAdmission(LoopContext context, LogState log)
             log.RecordShortfall(costWithIt);
         }
 
+        // While this disk is full, or too many of the voters' disks are, only commands that free space may pass.
         if (neverFits || (!freesSpace && !(log.HasSpace && context.Core.HasCapacityOnMajority)))
         {
             // A leader with a full disk transfers leadership if a majority has capacity. Refuse a forwarded write as

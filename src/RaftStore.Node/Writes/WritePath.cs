@@ -9,6 +9,12 @@ namespace RaftStore.Node.Writes;
 /// writes wait until their deadline or until the <see cref="LeaderlessTimer"/> expires. A write is retried only if it
 /// was certainly not applied. Event loop only.
 /// </summary>
+/// <remarks>
+/// A write first waits in this class. On the leader, <see cref="WriteAdmission"/> admits it, and
+/// <see cref="ProposedWrites"/> tracks it until it is applied. On a follower, <see cref="Forwarder"/> sends and tracks
+/// it. The leader receives such writes through <see cref="ForwardHandler"/>, and answers through
+/// <see cref="ForwardResponder"/>. Every write ends in <c>Finish</c>.
+/// </remarks>
 internal sealed class WritePath : LoopComponent
 {
     private readonly LoopContext _context;
@@ -92,11 +98,7 @@ internal sealed class WritePath : LoopComponent
 
         if (_leaderless.HasExpired && !write.WaitsForLeader)
         {
-            Finish(
-                write,
-                WriteCertainty.NotApplied,
-                _context.Core.Leader.IsNone ? RefusalReason.NoLeader : RefusalReason.TimedOut
-            );
+            Finish(write, WriteCertainty.NotApplied, RefusalReason.NoLeader);
             return;
         }
 

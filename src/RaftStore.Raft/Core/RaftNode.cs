@@ -16,7 +16,8 @@ public sealed partial class RaftNode
     private readonly TermGuard _termGuard;
     private Role _role;
 
-    // Until this time, a successor to the last leader is expected at any moment; see ExpectsLeader.
+    // Until this time, a successor to the last leader is expected at any moment; see ExpectsLeader. It is set when a
+    // role ends while it is still in contact with a leader.
     private long _successorDueMs = long.MinValue;
 
     /// <summary>Starts as a follower in the term that was read from disk.</summary>
@@ -82,6 +83,7 @@ public sealed partial class RaftNode
             return;
         }
 
+        // Even a message of another term shows that its sender is alive, so the failure detector sees it first.
         _state.LeaderSilence.Heard(message);
 
         // These messages never change this node's term, so they are handled before the terms are compared.
@@ -107,6 +109,7 @@ public sealed partial class RaftNode
                 // its vote.
                 return;
             case PreVoteResponse { VoteGranted: true } response:
+                // A granted pre-vote carries the term that was asked for. Any other term belongs to an earlier attempt.
                 if (response.Term == Term + 1)
                 {
                     Become(_role.Step(response));
@@ -131,6 +134,7 @@ public sealed partial class RaftNode
         {
             if (message is VoteRequest { IsTransfer: true })
             {
+                // The leader is handing over, so the end of its term must not count as its failure.
                 _state.Incumbent = NodeId.None;
             }
 
@@ -387,6 +391,8 @@ public sealed partial class RaftNode
             !wasReset || _role.Kind != RaftRole.Leader,
             $"the leader of term {Term} lacks entry {snapshot.LastIncluded}, which is committed"
         );
+
+        // The snapshot has advanced the applied index, which may make the state fresher for stale reads.
         _state.Staleness.Applied(AppliedIndex);
         if (_role is Follower follower)
         {

@@ -38,7 +38,8 @@ public sealed partial class RaftNode
 
     /// <summary>
     /// The time of the next timer, in milliseconds. Until then, the caller may postpone ticks, if it delivers them
-    /// before any other input. If the time is not in the future, no tick may be postponed.
+    /// before any other input. If the time is not in the future, no tick may be postponed. That is the case while a
+    /// disk write is pending, because the ticks measure how long it takes.
     /// </summary>
     public long DueMs =>
         _state.Durability.StalledSinceMs >= 0 ? _state.NowMs : Math.Min(_role.DueMs, _state.RoundTrips.DueMs);

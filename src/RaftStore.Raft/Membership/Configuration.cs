@@ -255,6 +255,7 @@ public sealed class Configuration
         }
 
         // Skip the voters that are being removed, because a new member may have the same name as the voter it replaces.
+        // For the same reason, a learner may share its name with the voter in its Replaces, which has a lower id.
         Member[] byName =
         [
             .. Voters

@@ -33,7 +33,7 @@ internal sealed class ReadIndexRounds
         _replicator = replicator;
         _reads = new ReadIndexQueue(state.Options.MaxPendingReads);
 
-        // ReachedByMajority compares numbers, so 1 stands for yes and 0 for no.
+        // ReachedByMajority compares numbers, so 1 stands for yes and 0 for no. The leader and the requester say yes.
         _isRequester = follower => follower.Id == _requester ? 1 : 0;
         _isConfirmedByRequest = read =>
         {
@@ -77,6 +77,8 @@ internal sealed class ReadIndexRounds
         long contactMs = hasCommittedInTerm ? QuorumContactMs() : -1;
         if (contactMs >= 0)
         {
+            // Like its followers, the leader bounds the age of its own state: once it has applied this commit index, it
+            // has every write from before the last contact with a quorum. It needs the bound after it steps down.
             _state.Staleness.Offer(contactMs, _state.CommitIndex, _state.Log.AppliedIndex);
         }
 
@@ -111,6 +113,7 @@ internal sealed class ReadIndexRounds
             return false;
         }
 
+        // Skip these values if a response to a newer round has overtaken this one.
         if (response.ReadRound >= follower.AcknowledgedRound)
         {
             // Accept the timestamp and applied index that the follower reports, even if they are lower than in its
@@ -118,6 +121,9 @@ internal sealed class ReadIndexRounds
             // lower.
             follower.StampMs = response.StampMs;
             follower.AppliedIndex = response.AppliedIndex;
+
+            // What the follower has applied has arrived, even if its disk has not acknowledged it yet. Those messages
+            // no longer count as in transit, so a follower with a slow disk keeps getting entries.
             follower.Inflight.ArrivedTo(response.AppliedIndex);
         }
 
@@ -189,6 +195,9 @@ internal sealed class ReadIndexRounds
         long contactMs = QuorumContactMs();
         bool echoesStamp = hasCommittedInTerm && contactMs >= 0;
         follower.SentCommitIndex = _state.CommitIndex;
+
+        // The commit index is sent twice. LeaderCommit is capped at what the follower has acknowledged, so it is safe
+        // to commit as it is. CommitAtEcho is not capped: the follower must apply that far for its staleness bound.
         _state.Output.Send(
             new Heartbeat(
                 _state.Id,

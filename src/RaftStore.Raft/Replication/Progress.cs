@@ -34,7 +34,10 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     // The entry that removes the follower from the cluster (-1 for none), and when the leader adopted it.
     private long _removalIndex = -1;
     private long _removedMs;
+
     private long _maxTerm = long.MaxValue;
+
+    // True if the connection was lost or reopened during the current stall, so no large message is still in transit.
     private bool _hasReconnectedInStall;
 
     public NodeId Id { get; } = id;
@@ -127,8 +130,8 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     /// <summary>Like <see cref="IsStalled"/>, but without the benefit of the doubt for a large message.</summary>
     public bool MayBeStalled => _stall.StalledMs >= options.StallTimeoutMs;
 
-    // True if sent entries have long been unacknowledged. After HasApplied, that can happen although nothing is in
-    // flight. The next write would get them acknowledged, but an idle cluster has no next write.
+    // True if sent entries have long been unacknowledged. That can happen with nothing in flight, if probing ended
+    // because the follower had applied them. The next write would get them acknowledged, but an idle cluster has none.
     private bool LacksAcknowledgement =>
         State == ProgressState.Replicate
         && MatchIndex < NextIndex - 1
@@ -167,7 +170,8 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     {
         bool isChecking = State == ProgressState.Snapshot && IsCheckingSnapshot;
 
-        // A follower whose disk hangs still applies what the others have committed.
+        // A follower whose disk hangs still applies what the others have committed. That must not count as progress, so
+        // applying counts only up to the match index.
         long storedAndApplied = Math.Min(AppliedIndex, MatchIndex);
 
         // The sum has no unit. It only has to change whenever one of its parts does.
@@ -251,6 +255,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
         long bytes = Math.Min(unacknowledged, options.MaxInflightBytes - (_probe?.Bytes ?? 0));
         if (bytes > 0)
         {
+            // These entries count against the limit on bytes until they are acknowledged, but are no longer in transit.
             Inflight.Add(index, bytes);
             Inflight.ArrivedTo(index);
         }

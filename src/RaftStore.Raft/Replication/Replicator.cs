@@ -11,6 +11,13 @@ namespace RaftStore.Raft.Replication;
 /// Replicates the leader's log. The replicator decides what to send to each follower next, and handles the responses
 /// (Figure 2, rules for leaders; thesis §3.5).
 /// </summary>
+/// <remarks>
+/// As in etcd, each follower has a <see cref="Progress"/> in one of three states. In Probe, the leader sends one
+/// request at a time, to find where the logs match. In Replicate, it streams entries within a window. In Snapshot, it
+/// sends no entries. The log in memory holds only the entries after its base. Older ones are fetched from the log on
+/// disk, and arrive in <see cref="LogFetched"/>. Only if they are gone there too does the follower need a snapshot.
+/// Entries are stored and sent in whole batches, and a boundary is the last entry of a batch.
+/// </remarks>
 internal sealed class Replicator
 {
     /// <summary>
@@ -193,10 +200,10 @@ internal sealed class Replicator
     /// </remarks>
     public bool IsSuspended(Progress follower) =>
         follower.IsReadReplica
-        && !(
-            follower.Capacity.IsEnough
-            && IsResponsive(follower)
-            && follower.SilentMs < _state.Options.ReadReplicaTimeoutMs
+        && (
+            !follower.Capacity.IsEnough
+            || !IsResponsive(follower)
+            || follower.SilentMs >= _state.Options.ReadReplicaTimeoutMs
         );
 
     /// <summary>True if the follower sent a message within the minimum election timeout.</summary>
@@ -241,6 +248,7 @@ internal sealed class Replicator
 
         foreach (Progress follower in _followers)
         {
+            // A follower can use the index only if it has been sent the whole log.
             if (follower.SentCommitIndex < _state.CommitIndex && follower.Frontier == _state.Log.Last)
             {
                 follower.SentCommitIndex = _state.CommitIndex;
@@ -510,6 +518,8 @@ internal sealed class Replicator
         }
 
         RaftLog? entries = follower.Fetched.From(follower.NextIndex);
+
+        // Fetch the entries that are needed now. Or fetch ahead, before the fetched entries run out.
         if (entries is null)
         {
             RequestFetch(follower, new EntryId(follower.NextIndex - 1, follower.MaxTerm));
@@ -554,6 +564,8 @@ internal sealed class Replicator
             $"no batch begins at the next index {follower.NextIndex} of {follower.Id}"
         );
         int count = CountThatFits(log, follower, position, out long bytes);
+
+        // The window has no room for the next batch. An empty request is sent only to probe at the end of the log.
         if (count == 0 && position < log.Count)
         {
             return false;

@@ -8,6 +8,12 @@ namespace RaftStore.Raft.Roles;
 /// <summary>
 /// Follows the leader of its term, or waits for a leader (Figure 2, rules for followers, and AppendEntries, receiver).
 /// </summary>
+/// <remarks>
+/// AppendEntries requests are not acknowledged one by one. The follower remembers the one acknowledgement that it owes,
+/// and sends it when the entries are durable: see <see cref="PrepareReady"/> and <see cref="FinishReady"/>. The
+/// follower gives up on its leader after the election timeout. It does so sooner if the leader's process has ended, or
+/// if the leader ignores a probe. That shortcut is called a failover, and begins in <see cref="PeerDown"/>.
+/// </remarks>
 internal sealed class Follower(CoreState state) : Role(state)
 {
     private readonly ForwardedReads _reads = new(state);
@@ -28,6 +34,8 @@ internal sealed class Follower(CoreState state) : Role(state)
     // The PrevLogIndex of a request that still needs a success response; -1 for none. A success response to one
     // AppendEntries also acknowledges all earlier ones.
     private long _ackPrevLogIndex = -1;
+
+    // The match index for that response. It must be durable here before the response is sent.
     private long _ackMatchIndex;
 
     public override RaftRole Kind => RaftRole.Follower;
@@ -344,6 +352,9 @@ internal sealed class Follower(CoreState state) : Role(state)
         }
 
         State.CommitTo(heartbeat.LeaderCommit);
+
+        // CommitAtEcho is the leader's commit index without that cap. It also covers entries that this node has
+        // received, but not acknowledged yet.
         LearnCommit(heartbeat.CommitAtEcho);
 
         // A heartbeat without a round only announces the commit index or a stall, and needs no response.
@@ -357,6 +368,9 @@ internal sealed class Follower(CoreState state) : Role(state)
             return;
         }
 
+        // Bound the age of stale reads. The heartbeat echoes a time from this node's own clock, and a quorum confirmed
+        // the leader at most QuorumAgeMs before that time. Once CommitAtEcho is applied, this node has every write that
+        // was acknowledged before then.
         if (heartbeat.EchoedStampMs >= 0 && heartbeat.EchoedStampMs <= State.NowMs && heartbeat.QuorumAgeMs >= 0)
         {
             State.Staleness.Offer(
@@ -386,7 +400,8 @@ internal sealed class Follower(CoreState state) : Role(state)
     {
         SnapshotMetadata snapshot = chunk.Snapshot;
 
-        // A quarantined node takes no snapshots, so it needs the leader's file to shorten a full log.
+        // A node whose state is corrupt is quarantined: it may not lead, and takes no snapshots. So it needs the
+        // leader's file to shorten a full log.
         bool needsFile = !State.MayLead && !State.Capacity.InLog;
         if (State.CommitIndex >= snapshot.LastIncluded.Index && !needsFile)
         {

@@ -8,6 +8,12 @@ using RaftStore.Raft.State;
 namespace RaftStore.Raft.Roles;
 
 /// <summary>The leader role (Figure 2, rules for leaders).</summary>
+/// <remarks>
+/// Four helpers do most of the work. <see cref="Replicator"/> sends entries, <see cref="ReadIndexRounds"/> sends
+/// heartbeats and confirms reads, <see cref="MembershipChanger"/> decides on configurations, and
+/// <see cref="LeadershipTransfer"/> hands leadership over. This class appends, commits, and decides when to step down.
+/// Proposals and reads only change its state. Their messages are sent together, in <see cref="PrepareReady"/>.
+/// </remarks>
 internal sealed class Leader : Role
 {
     private readonly Replicator _replicator;
@@ -100,7 +106,8 @@ internal sealed class Leader : Role
     private bool HasCommittedInTerm => State.CommitIndex >= _noOpIndex;
 
     // A new leader resumes the cluster's clock from the timestamp of the last batch in its log. Cluster time does not
-    // advance while there is no leader.
+    // advance while there is no leader. NowMs moves only at ticks, so ProposalTimeMs may be a later reading of the same
+    // clock.
     private long ClusterTimeMs =>
         Math.Max(
             State.Log.LastClusterTimeMs,
@@ -115,6 +122,7 @@ internal sealed class Leader : Role
 
     public override void Leave()
     {
+        // Record how fresh the state is, so that this node can still bound the age of stale reads as a follower.
         long asOfMs = FreshAsOfMs();
         if (asOfMs >= 0)
         {
@@ -441,6 +449,7 @@ internal sealed class Leader : Role
             return this;
         }
 
+        // The last heartbeats tell the followers that the configuration is committed.
         _rounds.Broadcast(HasCommittedInTerm);
         _transfer.SendTimeoutNowToBest();
         return StepDown(StepDownReason.NotVoter);

@@ -79,7 +79,8 @@ internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
             return Attempt(StepDownReason.NoCapacity, withCapacity);
         }
 
-        // Do not transfer during a membership change: its caller would not learn the outcome.
+        // The other two reasons rest on round trips, which change only once per probe round. And do not transfer during
+        // a membership change: its caller would not learn the outcome.
         if (!isNewRound || state.Configuration.IsJoint || state.ConfigurationIndex > state.CommitIndex)
         {
             return null;

@@ -10,6 +10,11 @@ namespace RaftStore.Raft.Roles;
 /// promotes learners that have caught up, and replaces dead voters by spares. A spare is a learner that waits for a
 /// free place among the voters.
 /// </summary>
+/// <remarks>
+/// Every new member starts as a learner. Every change of the voters goes through a joint configuration, and only one
+/// change is in progress at a time. A read replica is a learner that is never promoted. This class only computes the
+/// next configuration, and the leader appends it.
+/// </remarks>
 internal sealed class MembershipChanger(CoreState state, Replicator replicator)
 {
     /// <summary>
@@ -174,8 +179,9 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
             )
         )
         {
-            // Unless it names the member in Replaces, only a spare may reuse a name or an address, and only a dead
-            // voter's. A new machine often gets the name or the address of the one that it replaces.
+            // A new machine often gets the name or the address of the one that it replaces, so the filter above skips
+            // the member in Replaces. Apart from that, only a spare may reuse a name or an address, and only a dead
+            // voter's.
             if (!isSpare || !Current.IsVoter(member.Id) || !_spares.IsDead(member.Id))
             {
                 return (MembershipStatus.NameOrAddressTaken, null, member.Id);
@@ -303,7 +309,8 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
 
         foreach (Member other in Current.Members)
         {
-            // A spare may already share its address with a dead voter.
+            // Only a new address is checked, because a spare may already share its address with a dead voter. A learner
+            // and the voter that it replaces may share both name and address.
             bool takesAddress = other.PeerAddress == update.PeerAddress && update.PeerAddress != member.PeerAddress;
             if (
                 other.Id != update.Id

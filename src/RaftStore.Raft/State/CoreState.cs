@@ -5,9 +5,14 @@ using RaftStore.Raft.Protocol;
 namespace RaftStore.Raft.State;
 
 /// <summary>
-/// The state that all roles share (Figure 2, state on all servers). Roles change the state only through this class's
-/// methods, so every change reaches the disk.
+/// The state that all roles share (Figure 2, state on all servers). Roles change the term, the vote and the log only
+/// through this class's methods, so every such change reaches the disk.
 /// </summary>
+/// <remarks>
+/// A method changes the state in memory at once, and records the write for the disk in <see cref="Output"/>.
+/// <see cref="Durability"/> follows what the disk has finished. So the commit index and the applied index may be ahead
+/// of the durable index.
+/// </remarks>
 internal sealed class CoreState
 {
     private readonly ConfigurationLog _configurations;
@@ -177,6 +182,8 @@ internal sealed class CoreState
     public void RaiseTerm(long term)
     {
         Invariant.Check(term > Term, $"the term cannot change from {Term} to {term}");
+
+        // If there is still an incumbent, its term ends without a transfer. That delays its return as leader.
         RoundTrips.LeaderFailed(Incumbent);
         Incumbent = NodeId.None;
         Persist(new HardState(term, NodeId.None));

@@ -100,6 +100,7 @@ internal sealed class LeaderSilenceTimer(CoreState state)
         NodeId sender = message.From;
         if (sender == _givenUp && state.NowMs < _falseAlarmUntilMs)
         {
+            // That leader was alive after all, so raise the margin to its maximum.
             RaiseMargin(ElectionTimeoutMs);
         }
 
@@ -132,6 +133,7 @@ internal sealed class LeaderSilenceTimer(CoreState state)
             return false;
         }
 
+        // If other voters have disconnected too, the fault is probably in the network, and not in the leader.
         if (!state.Evidence.IsConclusive(_leader))
         {
             return false;
@@ -142,6 +144,9 @@ internal sealed class LeaderSilenceTimer(CoreState state)
         return true;
     }
 
+    /// <summary>
+    /// The margin is stored as the time at which it will have shrunk to nothing; see <see cref="MarginMs"/>.
+    /// </summary>
     private void RaiseMargin(long marginMs)
     {
         long lastsMs = Math.Min(marginMs, ElectionTimeoutMs) * LeadershipBackoff.MemoryMs / ElectionTimeoutMs;

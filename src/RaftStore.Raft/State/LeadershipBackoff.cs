@@ -4,14 +4,19 @@ namespace RaftStore.Raft.State;
 /// Keeps leadership from flapping. Tracks why this node recently lost leadership, and delays further transfers
 /// accordingly.
 /// </summary>
+/// <remarks>
+/// There are two independent backoffs. <see cref="ReturnDelayMs"/> delays taking leadership back, and resets after
+/// <see cref="MemoryMs"/>. <see cref="SlowDelayMs"/> delays giving leadership away, and resets in
+/// <see cref="LedWell"/>.
+/// </remarks>
 internal sealed class LeadershipBackoff(CoreState state)
 {
     /// <summary>The longest backoff. If a fault keeps recurring, leadership changes are about this far apart.</summary>
     public const long MaxDelayMs = 320_000;
 
     /// <summary>
-    /// The backoff resets this long after the last loss of leadership. The reset period must exceed the longest
-    /// backoff, or the backoff would reset while the node is still waiting.
+    /// The return delay resets this long after the last loss of leadership. The reset period must exceed the longest
+    /// backoff, or the delay would reset while the node is still waiting.
     /// </summary>
     public const long MemoryMs = 2 * MaxDelayMs;
 
@@ -34,12 +39,17 @@ internal sealed class LeadershipBackoff(CoreState state)
     /// </summary>
     private const long MinSlowDelayMs = 2_000;
 
-    // The return delay after an unplanned loss of leadership. It doubles with each loss until _forgetAtMs.
-    private long _lossDelayMs;
+    // What the last step-down left behind. It applies until _forgetAtMs.
     private long _returnDelayMs = MinReturnDelayMs;
-    private long _forgetAtMs = long.MinValue;
-    private bool _hasLedWell;
     private bool _hasStalled;
+    private long _forgetAtMs = long.MinValue;
+
+    // The return delay after the last unplanned loss of leadership. It doubles with each such loss. It is kept apart
+    // from _returnDelayMs, so that a planned transfer in between does not reset the doubling.
+    private long _lossDelayMs;
+
+    // True if LedWell was called since the last step-down.
+    private bool _hasLedWell;
 
     /// <summary>
     /// True if this node recently stepped down because its entries reached no majority. The node then lets the others
@@ -69,13 +79,23 @@ internal sealed class LeadershipBackoff(CoreState state)
     /// <summary>Records that this node stopped leading.</summary>
     public void SteppedDown(StepDownReason reason)
     {
+        UpdateSlowDelay(reason);
+        _hasStalled = reason == StepDownReason.Stalled;
+        UpdateReturnDelay(reason);
+    }
+
+    private void UpdateSlowDelay(StepDownReason reason)
+    {
         if (reason == StepDownReason.SlowLinks && !_hasLedWell)
         {
             SlowDelayMs = Math.Min(4 * SlowDelayMs, MaxDelayMs);
         }
 
         _hasLedWell = false;
-        _hasStalled = reason == StepDownReason.Stalled;
+    }
+
+    private void UpdateReturnDelay(StepDownReason reason)
+    {
         if (state.NowMs >= _forgetAtMs)
         {
             _lossDelayMs = 0;
@@ -84,6 +104,7 @@ internal sealed class LeadershipBackoff(CoreState state)
         _forgetAtMs = state.NowMs + MemoryMs;
         if (reason is StepDownReason.Transfer or StepDownReason.Priority)
         {
+            // A planned transfer is no fault of this node, so its delay is fixed.
             _returnDelayMs = reason == StepDownReason.Transfer ? RequestedReturnDelayMs : MinReturnDelayMs;
             return;
         }

@@ -44,6 +44,7 @@ internal sealed class ReadyBuilder(DurabilityTracker durability, long lastIndex)
         }
         else
         {
+            // Wait for the write that holds the term and vote. It is either in progress, or in the next request.
             PersistToken write = _hardState is null ? durability.HardStateToken : durability.NextToken;
             Pending.MessagesAfterPersist.Add(new HeldMessage(write, message));
         }
@@ -77,6 +78,8 @@ internal sealed class ReadyBuilder(DurabilityTracker durability, long lastIndex)
         }
 
         _batches.RemoveRange(keep, _batches.Count - keep);
+
+        // Batches that were not requested yet are simply dropped, as above. Only older ones are in the log on disk.
         if (index <= _requestedIndex)
         {
             _truncateFrom = Math.Min(index, _truncateFrom ?? index);

@@ -15,6 +15,11 @@ namespace RaftStore.Raft.State;
 /// all of them. The clock advances only at ticks, so each round trip is known only within bounds. The lower bound is
 /// measured at the last tick before the response, and the upper bound at the first tick after the response. If this
 /// node is too busy to handle a probe response at once, that delay does not affect the lower bound.
+/// <para>
+/// A probe carries its send time, called its stamp. The response echoes the stamp, and adds the responder's own report.
+/// A tick takes a sample if a quorum has echoed a newer stamp. Each round computes the results from the samples, and
+/// sends the next probes.
+/// </para>
 /// </remarks>
 internal sealed class RoundTripMonitor(CoreState state)
 {
@@ -150,6 +155,7 @@ internal sealed class RoundTripMonitor(CoreState state)
         }
     }
 
+    /// <summary>Responds to a probe with this node's own report.</summary>
     public void Step(RoundTripProbe probe)
     {
         bool isHealthy = state.NowMs >= _healthyFromMs && !state.IsDraining;

@@ -75,6 +75,7 @@ internal sealed class BodyReader(MemoryBudget budget)
             RemoveKestrelLimit(context);
         }
 
+        // A short body needs no permit from the memory budget, and is copied only once it is complete.
         PipeReader reader = http.BodyReader;
         while (true)
         {
@@ -119,6 +120,8 @@ internal sealed class BodyReader(MemoryBudget budget)
         {
             long length = body.Length + read.Buffer.Length;
             memory.SentBytes = length;
+
+            // Without an announced length, the buffer and its permit double as the body grows.
             long capacityBytes = context.Request.ContentLength ?? (long)BitOperations.RoundUpToPowerOf2((ulong)length);
             Problem? tooLong = await policy.BodyLimit(length);
             Problem? refused = tooLong ?? memory.AbortReason;
@@ -133,6 +136,8 @@ internal sealed class BodyReader(MemoryBudget budget)
             }
             else if (tooLong is null)
             {
+                // The body is too slow, or there is no memory for it. One that is only too long is left for Kestrel to
+                // drain; see RemoveKestrelLimit.
                 CloseAfterResponse(context);
             }
 
@@ -142,6 +147,7 @@ internal sealed class BodyReader(MemoryBudget budget)
                 return refused;
             }
 
+            // Restart the timeout only after a whole step, so that a trickle of bytes cannot keep the request alive.
             if (length >= nextStepBytes)
             {
                 nextStepBytes = length + StepBytes;

@@ -23,8 +23,12 @@ internal sealed class AccessControl(
     public async ValueTask<Problem?> CheckAsync(HttpContext context, ApiRequest request)
     {
         (Caller caller, Problem? problem) = await authenticator.IdentifyAsync(context, request);
-        Problem? rateLimited = IsRateLimited(request, caller) ? limits.TakeRequest(ClientOf(context, caller)) : null;
+        Problem? rateLimited = IsSubjectToRateLimit(request, caller)
+            ? limits.TakeRequest(ClientOf(context, caller))
+            : null;
         problem = rateLimited ?? problem ?? permissions.Check(new ServiceCallContext(caller, request.Permission));
+
+        // Such an endpoint gets the request anyway, and reports the refusal itself.
         if (request.Policy.DefersAuthentication && problem?.Type == ProblemType.Unauthenticated)
         {
             caller = caller with { Refusal = problem };
@@ -33,6 +37,8 @@ internal sealed class AccessControl(
 
         request.Identify(caller, permissions);
         request.Fairness = fairness;
+
+        // On an unmetered endpoint, only a failed login is audited.
         if (log is null || (request.Policy.IsUnmetered && caller.Claimed is null))
         {
             return problem;
@@ -51,7 +57,8 @@ internal sealed class AccessControl(
             request.Audit.Write(refusal.Type.Name);
         }
 
-        // An operator must still be able to ask the node what is wrong.
+        // Audit.Refusal refuses requests while the audit log cannot be written. An operator must still be able to ask
+        // the node what is wrong.
         bool isDiagnosis =
             request.Policy.NodeState <= RequiredNodeState.Bootstrapped && HttpMethods.IsGet(context.Request.Method);
         return isDiagnosis ? problem : problem ?? request.Audit.Refusal;
@@ -77,8 +84,9 @@ internal sealed class AccessControl(
     /// Callers with the endpoint's admin permission are exempt from the rate limit, so they can still manage an
     /// overloaded cluster.
     /// </summary>
-    private bool IsRateLimited(ApiRequest request, in Caller caller)
+    private bool IsSubjectToRateLimit(ApiRequest request, in Caller caller)
     {
+        // The permission that would exempt this caller; None if nothing does.
         RequiredPermission exempt = (caller.IsAuthenticated ? request.Policy.RateLimitExemption : null)
             ?? (request.Permission & (RequiredPermission)AdminPermissions.All);
         return !request.Policy.IsUnmetered

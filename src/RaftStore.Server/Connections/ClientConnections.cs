@@ -15,8 +15,8 @@ internal sealed class ClientConnections
     public static readonly TimeSpan KeepAliveTimeout = TimeSpan.FromMinutes(2);
 
     /// <summary>
-    /// A connection may open one HTTP/2 stream for each this many bytes of the node's memory, which takes a few percent
-    /// of that memory. The streams of all connections together are limited by
+    /// The node's memory divided by this number is how many HTTP/2 streams one connection may open. That many streams
+    /// take a few percent of the memory. The streams of all connections together are limited by
     /// <see cref="Cluster.Limits.MemoryBudget.Streams"/>.
     /// </summary>
     private const int MemoryBytesPerStream = 512 << 10;
@@ -204,6 +204,7 @@ internal sealed class ClientConnections
 
     private Task StartHttpAsync(ConnectionContext connection, ConnectionDelegate next)
     {
+        // Until now, a shutdown had to abort this connection. From here on, Kestrel closes it gracefully.
         connection.Features.GetRequiredFeature<PendingConnection>().Dispose();
         if (!Http2Detection.IsHttp2(connection))
         {
@@ -214,6 +215,8 @@ internal sealed class ClientConnections
         return CoalescingWriter.ServeAsync(connection, coalescing =>
         {
             Http2FrameCountingReader.Attach(coalescing, MaxStreams, _pacer, _log);
+
+            // Kestrel keeps ended streams for a few seconds. Release their memory charge after that time.
             RetainedStreams retained = connection.Features.GetRequiredFeature<RetainedStreams>();
             OnHeartbeat(connection, () => retained.Expire(Environment.TickCount64));
             return next(coalescing);

@@ -42,6 +42,8 @@ internal sealed class ClientPipeReader(PipeReader input, ClientByteCounter? mete
         }
 
         _reads++;
+
+        // If the next request has already arrived, Kestrel would go on to handle it on the node's event loop.
         bool mustYield = _reads % ReadsAtOnce == 0 || (reading.IsCompleted && NodeRuntime.IsEventLoopThread);
         return mustYield ? ReadOnThreadPoolAsync(reading) : reading;
     }

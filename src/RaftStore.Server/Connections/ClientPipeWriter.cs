@@ -121,6 +121,8 @@ internal sealed class ClientPipeWriter(
     public override ValueTask<FlushResult> FlushAsync(CancellationToken cancellationToken = default)
     {
         long unsent = UnflushedBytes;
+
+        // Skip the flush while more announced bytes are on their way, unless the batch is full.
         if (SentBytes + unsent < _expectedBytes && unsent < BatchBytes)
         {
             return default;
@@ -134,6 +136,7 @@ internal sealed class ClientPipeWriter(
             return sending;
         }
 
+        // The socket is full. The announced bytes that TLS has not encrypted yet also wait in memory.
         long unencryptedBytes = Math.Max(0, _expectedBytes - SentBytes);
         return Memory.HoldUntilFlushedAsync(sending, BufferBytes + unsent + unencryptedBytes);
     }

@@ -38,6 +38,8 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
     /// <summary>Adds TLS to a listening address.</summary>
     public void AddTo(ListenOptions endpoint)
     {
+        // The first step makes the handshake's reads wait in the handshake queue. The last step runs after the
+        // handshake, and ends that.
         endpoint.Use(next => connection => ServeAsync(connection, next));
         endpoint.UseHttps(
             new TlsHandshakeCallbackOptions
@@ -98,7 +100,7 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
             CertificateChainPolicy = current.TrustOnlyAuthorities(),
 
             // Sessions with client certificates must not be resumed, because a resumed session lacks the client's
-            // intermediate CAs.
+            // intermediate CAs. With our OpenSSL defaults, OpenSSL itself prevents that, and other sessions can resume.
             AllowTlsResume = current.Authorities is null || OpenSslDefaults.AreApplied,
             RemoteCertificateValidationCallback = (_, certificate, chain, _) => Accepts(connection, certificate, chain),
         };

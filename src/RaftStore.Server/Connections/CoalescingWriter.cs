@@ -30,6 +30,8 @@ internal sealed class CoalescingWriter(IDuplexPipe transport, ConnectionMemory m
     private PipeWriter? _queue;
     private PipeWriter? _target;
     private Task _draining = Task.CompletedTask;
+
+    /// <summary>The bytes that were flushed into the pipe, and that the drain has not sent yet.</summary>
     private long _queuedBytes;
 
     /// <inheritdoc/>
@@ -100,7 +102,7 @@ internal sealed class CoalescingWriter(IDuplexPipe transport, ConnectionMemory m
 
     private PipeWriter ChooseTarget()
     {
-        // The count includes the response that Kestrel is writing.
+        // The count includes the response that Kestrel is writing. A direct write must not overtake queued bytes.
         if (memory.UnsentResponses <= 1 && Volatile.Read(ref _queuedBytes) == 0)
         {
             return _direct;

@@ -13,7 +13,8 @@ namespace RaftStore.Server.Connections;
 internal sealed class ConnectionLimiter(ILogger log)
 {
     /// <summary>
-    /// How long a connection must be idle before a new connection from the same address may evict it, in milliseconds.
+    /// How long a connection must be idle before it may be evicted for an address that has about as many connections,
+    /// in milliseconds.
     /// </summary>
     private const int MinIdleMs = 1000;
 
@@ -61,7 +62,7 @@ internal sealed class ConnectionLimiter(ILogger log)
                 replaced = slots.MinBy(held => (held.IsBusy, held.UsedMs))!;
 
                 // Eviction is fair if the greediest address keeps at least as many connections as the new one will
-                // have.
+                // have. Otherwise, only a connection that has been idle for a while may be evicted.
                 bool isFair = slots.Count > (_byAddress.GetValueOrDefault(address)?.Count ?? 0) + 1;
                 if (!isFair && (replaced.IsBusy || Environment.TickCount64 - replaced.UsedMs < MinIdleMs))
                 {

@@ -43,6 +43,7 @@ internal sealed class ConnectionMemory(MemoryLimiter limiter, IEvictable transfe
     /// <summary>The responses whose handlers have returned, and that Kestrel has not written yet.</summary>
     public int UnsentResponses => Volatile.Read(ref _unsentResponses);
 
+    /// <summary>What this connection's own permits must cover. It is negative if none are needed.</summary>
     private long UnreservedBytes => _workBytes + _bufferBytes - Volatile.Read(ref _reservedBytes) - FreeBytes;
 
     private long GrantedBytes => (long)_permits.Count * StepBytes;
@@ -146,6 +147,8 @@ internal sealed class ConnectionMemory(MemoryLimiter limiter, IEvictable transfe
     private void AdjustPermits()
     {
         long neededBytes = UnreservedBytes;
+
+        // Grow with ordinary permits if the limiter has them. Otherwise add one overdraft, and try again.
         while (!_isClosed && GrantedBytes + OverdraftBytes < neededBytes && !TryGrowTo(neededBytes - OverdraftBytes))
         {
             if (limiter.TryOverdraw(this, StepBytes) is not { } overdraft)
@@ -157,6 +160,7 @@ internal sealed class ConnectionMemory(MemoryLimiter limiter, IEvictable transfe
             _overdrafts.Push(overdraft);
         }
 
+        // When shrinking, return the overdrafts first.
         while (_overdrafts.Count > 0 && GrantedBytes + OverdraftBytes - StepBytes >= neededBytes)
         {
             _overdrafts.Pop().Dispose();

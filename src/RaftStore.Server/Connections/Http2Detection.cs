@@ -27,13 +27,18 @@ internal static class Http2Detection
             ReadResult read = input.TryRead(out ReadResult present)
                 ? present
                 : await ReadAsync(connection, timeout, time);
+
+            // Null while too few bytes have arrived to tell.
             bool? isHttp2 =
                 read.IsCompleted || read.Buffer.Length >= Preface.Length ? StartsWithPreface(read.Buffer) : null;
             if (isHttp2 == false)
             {
+                // This is the only chance to patch an HTTP/1.0 request that Kestrel would refuse for its missing
+                // length.
                 Http10Compatibility.AllowMissingLength(read.Buffer.First);
             }
 
+            // Consume nothing. If more bytes are needed, mark these as examined, so that the next read waits.
             input.AdvanceTo(read.Buffer.Start, isHttp2 is null ? read.Buffer.End : read.Buffer.Start);
             if (isHttp2 is { } known)
             {

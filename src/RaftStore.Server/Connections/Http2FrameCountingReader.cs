@@ -12,6 +12,11 @@ namespace RaftStore.Server.Connections;
 /// <remarks>
 /// Frames are counted before Kestrel gets them, because Kestrel 10.0.12 starts their handlers before it calls
 /// <c>AdvanceTo</c>. It copies at most a few kilobytes of each read, and never waits for a frame to be complete.
+/// <para>
+/// This reader also paces new streams, because Kestrel allocates them before they can be refused. A read that opens
+/// more than a few streams is a burst. Kestrel gets only a part of it, and the rest once those streams have had their
+/// turn. The <see cref="NewStreamPacer"/> decides how large a part is.
+/// </para>
 /// </remarks>
 internal sealed class Http2FrameCountingReader(
     ConnectionContext connection,
@@ -85,7 +90,8 @@ internal sealed class Http2FrameCountingReader(
             && (reading.IsCompleted || retained.NewCount > NewStreamPacer.MinStreams)
         )
         {
-            // Let the streams from the last read run first: go to the end of the thread pool's common queue.
+            // Let the streams from the last read run first: go to the end of the thread pool's common queue. A stream
+            // that still has no handler then was probably rejected by Kestrel, which keeps it in memory for a while.
             await Task.Yield();
             retained.ChargeRejected(Environment.TickCount64);
         }

@@ -8,6 +8,10 @@ namespace RaftStore.Server.Connections;
 /// validates the frames.
 /// </summary>
 /// <remarks>
+/// Three things are counted per second: waste, which is frames that no ordinary client needs; streams that are reset as
+/// soon as they are opened; and streams that never become a valid request. Resets, window updates and priorities are
+/// called replies. They are waste only beyond an allowance, which grows with the streams and the bytes sent. A frame
+/// header is:
 /// <code>
 ///  0  u24  bytes after this header, big-endian
 ///  3  u8   type
@@ -137,7 +141,8 @@ internal sealed class Http2FrameRateLimiter(int maxStreams, RetainedStreams? ret
         while (TryReadHeader(ref reader))
         {
             _skipBytes = PayloadBytesOf(_header);
-            // Before IsWaste, which advances _lastStream.
+
+            // TrackStream must run before IsWaste, which advances _lastStream.
             TrackStream(nowMs);
             _waste += IsWaste(lengthBytes: _skipBytes, sentBytes) ? 1 : 0;
             _waste += (FrameType)_header[TypeOffset] == FrameType.Settings ? (int)_skipBytes / MaxSettingsBytes : 0;
@@ -151,6 +156,7 @@ internal sealed class Http2FrameRateLimiter(int maxStreams, RetainedStreams? ret
     /// <returns>The length of the longest prefix that opens at most this many streams.</returns>
     public long LengthOfStreams(in ReadOnlySequence<byte> read, int streams)
     {
+        // Work on a copy of the parser's state, because TryTake will read the same bytes again.
         SequenceReader<byte> reader = new(read);
         Span<byte> header = stackalloc byte[HeaderBytes];
         _header.CopyTo(header);
@@ -164,9 +170,13 @@ internal sealed class Http2FrameRateLimiter(int maxStreams, RetainedStreams? ret
                 break;
             }
 
-            if ((FrameType)header[TypeOffset] == FrameType.Headers && --streams < 0)
+            if ((FrameType)header[TypeOffset] == FrameType.Headers)
             {
-                return reader.Consumed;
+                streams--;
+                if (streams < 0)
+                {
+                    return reader.Consumed;
+                }
             }
 
             skipBytes = HeaderBytes - knownBytes + PayloadBytesOf(header);
@@ -222,6 +232,7 @@ internal sealed class Http2FrameRateLimiter(int maxStreams, RetainedStreams? ret
         switch ((FrameType)_header[TypeOffset])
         {
             case FrameType.Data:
+                // A DATA frame is waste if it may hold nothing but padding, and does not end its stream.
                 return lengthBytes <= ((_header[FlagsOffset] & PaddedFlag) == 0 ? 0 : MaxPaddingBytes)
                     && (_header[FlagsOffset] & EndStreamFlag) == 0;
             case FrameType.Headers when stream > _lastStream:

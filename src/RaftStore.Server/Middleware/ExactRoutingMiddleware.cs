@@ -112,6 +112,8 @@ internal sealed class ExactRoutingMiddleware
             && Allows(chosen, context)
                 ? new ApiRequest(target, PolicyOf(chosen))
                 : Reroute(context, target, isMetricsPort);
+
+        // The metrics port serves only metrics and probes, and needs no login for them.
         context.Features.Set(isMetricsPort ? request with { Permission = RequiredPermission.None } : request);
         return _next(context);
     }

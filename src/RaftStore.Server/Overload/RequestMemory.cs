@@ -89,9 +89,10 @@ internal sealed class RequestMemory(MemoryLimiter requests, HttpContext context)
 
     private bool Keep(MemoryLimiter.Permit? permit)
     {
-        if ((_permit = permit) is not null)
+        _permit = permit;
+        if (permit is not null)
         {
-            context.Response.RegisterForDispose(_permit);
+            context.Response.RegisterForDispose(permit);
         }
 
         return permit is not null;

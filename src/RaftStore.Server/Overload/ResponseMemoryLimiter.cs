@@ -56,13 +56,14 @@ internal static class ResponseMemoryLimiter
             return null;
         }
 
-        // While the client keeps reading its earlier responses, this one's turn will come.
+        // The memory may be held by this client's earlier responses. So a wait that has timed out is repeated if the
+        // client has read enough of them meanwhile: this response's turn will come.
         object owner = OwnerOf(context);
         while (true)
         {
-            long? sentBytes = (owner as IEvictable)?.SentBytes;
+            long? sentBeforeWait = (owner as IEvictable)?.SentBytes;
             MemoryLimiter.Permit? permit = await responses.AcquireAsync(owner, bytes, Timeout, context.RequestAborted);
-            bool isReading = (owner as IEvictable)?.SentBytes - sentBytes >= Math.Max(bytes, ChunkBytes);
+            bool isReading = (owner as IEvictable)?.SentBytes - sentBeforeWait >= Math.Max(bytes, ChunkBytes);
             if (permit is not null || !isReading)
             {
                 return Keep(context, permit);
@@ -108,13 +109,16 @@ internal static class ResponseMemoryLimiter
         byte[] lastKey = [];
         bool isWhole = await cursor.VisitAsync(context.NextTimeSlice, (in KvItemSpan item) =>
         {
-            if ((bytes += item.Length) > maxBytes && items > 0)
+            bytes += item.Length;
+            if (bytes > maxBytes && items > 0)
             {
                 return false;
             }
 
             items = items + 1;
             longest = Math.Max(longest, item.Length);
+
+            // Any item may be the last, and its span is valid only during this call. So copy each key, into one buffer.
             lastKeyBytes = item.Key.Length;
             if (lastKey.Length < lastKeyBytes)
             {
@@ -184,6 +188,7 @@ internal static class ResponseMemoryLimiter
 
     private static async ValueTask<bool> FlushAsync(PipeWriter writer) => !(await writer.FlushAsync()).IsCompleted;
 
+    /// <summary>Holds a permit until the request ends, or returns the error for not having got one.</summary>
     private static Problem? Keep(HttpContext context, MemoryLimiter.Permit? permit)
     {
         if (permit is not null)

@@ -44,6 +44,8 @@ internal readonly struct StreamMemory : IDisposable
 
     private readonly HttpContext _context;
     private readonly ConnectionMemory? _memory;
+
+    /// <summary>Charges for the stream while Kestrel keeps it without a handler, such as in its pool.</summary>
     private readonly RetainedStreams? _retained;
     private readonly int _id;
     private readonly long _bytes;
@@ -63,7 +65,7 @@ internal readonly struct StreamMemory : IDisposable
         _bytes = BytesOf(context, request.Target);
         if (!_memory.TryAddWork(_bytes))
         {
-            // The refusal must leave, too.
+            // Charge the stream anyway: it holds its memory until the refusal has been sent.
             MustRefuse = true;
             _memory.AddWork(_bytes);
         }

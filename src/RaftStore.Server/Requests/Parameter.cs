@@ -90,6 +90,8 @@ internal abstract class Parameter(string name, JsonSchemaType type, string descr
     {
         const int MaxShownLength = 64;
         string shown = name.Length <= MaxShownLength ? name.ToString() : string.Concat(name[..MaxShownLength], "…");
+
+        // Some endpoints have 'force'. On the others it counts as a missing feature, not as a misspelling.
         return shown == Parameters.Force.Name
             ? new Problem(
                 ProblemType.NotSupported,

@@ -26,12 +26,15 @@ internal static class ProblemWriter
         HttpResponse response = context.Response;
         bool isTemporary =
             problem.Type.Status is StatusCodes.Status429TooManyRequests or StatusCodes.Status503ServiceUnavailable;
+
+        // These errors arise before the state machine, which alone remembers idempotency keys.
         if (WriteGuardHeaders.IsIdempotent(context.Request) && (isTemporary || problem.IsOfThisNode))
         {
             // The outcome is unknown: this request wrote nothing, but it may be a retry of a request that was applied.
             problem = problem with { IsOutcomeUnknown = true };
         }
 
+        // Clients of Consul's API are told that this is not Consul. One of them shows an error only as plain text.
         bool isPlain = problem.Detail == ConsulRequests.Explanation && ConsulRequests.NeedsPlainText(context.Request);
         byte[] body = isPlain
             ? Encoding.UTF8.GetBytes(problem.Detail)

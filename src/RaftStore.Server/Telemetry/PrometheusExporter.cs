@@ -89,6 +89,7 @@ internal sealed class PrometheusExporter : IDisposable
         private readonly ConcurrentDictionary<Tag[], MetricSeries>.AlternateLookup<ReadOnlySpan<Tag>> _series =
             new ConcurrentDictionary<Tag[], MetricSeries>(new TagsComparer()).GetAlternateLookup<ReadOnlySpan<Tag>>();
 
+        /// <summary>The upper bounds of a histogram's buckets; empty for other instruments.</summary>
         private readonly double[] _bounds = instrument is Histogram<double> histogram
             ? [.. histogram.Advice?.HistogramBucketBoundaries ?? [], double.PositiveInfinity]
             : [];
@@ -134,6 +135,8 @@ internal sealed class PrometheusExporter : IDisposable
             string name = alias?.Name ?? Name;
             string? help = alias is null ? instrument.Description : $"Another name for `{Name}`.";
             text.Append(CultureInfo.InvariantCulture, $"# HELP {name} {help}\n# TYPE {name} {_type}\n");
+
+            // A counter that was never incremented has no series yet, but is exported as 0.
             if (instrument is Counter<long> or UpDownCounter<long> && _series.Dictionary.IsEmpty)
             {
                 WriteSample(text, name, [], 0);

@@ -18,6 +18,10 @@ internal sealed record WantedAccess(
 /// Computes the one change that makes the cluster's rules equal to an access file. Passwords, tokens and fetched keys
 /// stay as they are.
 /// </summary>
+/// <remarks>
+/// An issuer is an OpenID Connect provider, and its people are the accounts that single sign-on has created. The
+/// cluster's rules are all its roles, accounts and issuers. An issuer's own rules map claims to a user or to roles.
+/// </remarks>
 internal static class AccessPlan
 {
     /// <summary>
@@ -34,6 +38,8 @@ internal static class AccessPlan
             return new AuthChangeResult(null, problem);
         }
 
+        // The change also affects accounts that the file does not list: people of a changed issuer are deleted, and the
+        // remaining accounts lose the roles that no longer exist.
         removals.AddRange(FindSignedOff(rules, after));
         after = rules.Preview(listed, removals);
         AuthRecord[] puts =
@@ -111,6 +117,7 @@ internal static class AccessPlan
 
     private static List<AuthRecord> FindUnlisted(AuthView rules, AuthRecord[] listed)
     {
+        // Whatever would remain after removing the listed records is unlisted.
         AuthView rest = rules.Preview([], listed);
         return
         [

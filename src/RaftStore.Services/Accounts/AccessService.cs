@@ -22,6 +22,7 @@ internal sealed class AccessService(ReplicaHost host, AuthService auth, IssuerKe
         long? revision
     )
     {
+        // The callback runs again after a concurrent change. These keep what its last run has found.
         AccessChange[] changes = [];
         string[] warnings = [];
         Problem? refused = await auth.ChangeAsync(call, rules =>
@@ -39,8 +40,10 @@ internal sealed class AccessService(ReplicaHost host, AuthService auth, IssuerKe
             warnings =
             [
                 .. DescribeLocked(rules.Preview(plan.Change?.Puts ?? [], []), wanted),
-                .. wanted.Issuers.SelectMany(DescribeHidden),
+                .. wanted.Issuers.SelectMany(DescribeShadowedRules),
             ];
+
+            // A dry run returns no change, so ChangeAsync would skip the checks. Make them here.
             return isDryRun && plan.Change is not null
                 ? new AuthChangeResult(null, auth.Check(rules, plan.Change))
                 : plan;
@@ -99,12 +102,14 @@ internal sealed class AccessService(ReplicaHost host, AuthService auth, IssuerKe
     /// Warns of rules that never apply. The first matching rule names a token's user, so a rule is useless if an
     /// earlier one matches whatever it does.
     /// </summary>
-    private static IEnumerable<string> DescribeHidden(AuthIssuer issuer)
+    private static IEnumerable<string> DescribeShadowedRules(AuthIssuer issuer)
     {
         List<IssuerRule> rules = [.. issuer.Rules];
         for (int i = 0; i < rules.Count; i++)
         {
             IssuerRule rule = rules[i];
+
+            // A rule for a user covers itself, so for such a rule the search ends at i at the latest.
             int first = rules.FindIndex(other =>
                 !other.IsForPeople && other.Claims.All(wide => rule.Claims.Any(narrow => Covers(wide, narrow)))
             );

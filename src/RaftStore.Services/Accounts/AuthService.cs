@@ -84,6 +84,8 @@ internal sealed class AuthService(
                 return refused;
             }
 
+            // The change names the revision of the rules that it was decided on. If they have changed since, its
+            // condition fails, and the loop decides again.
             ChangeOutcome outcome = await store.WriteAsync(call, decision.Change);
             if (outcome.Problem?.Type != ProblemType.ConditionFailed)
             {
@@ -227,7 +229,7 @@ internal sealed class AuthService(
         long lifeMs
     )
     {
-        // The read brings the leader's time to a node that has just started.
+        // The expiry is computed from the leader's time, which a node that has just started learns from this read.
         (_, Problem? unread) = await ReadAsync(call);
         if (unread is not null)
         {
@@ -376,6 +378,8 @@ internal sealed class AuthService(
     public Problem? Check(AuthView rules, AuthChange change)
     {
         AuthView after = rules.Preview(change.Puts, change.Removals);
+
+        // Rules that already have too many records may still change, as long as they do not grow.
         if (
             change.Puts.Any(record => record.EncodedBytes > AuthRecord.MaxBytes)
             || after.RecordCount > Math.Max(rules.RecordCount, AuthView.MaxRecords)
@@ -397,7 +401,8 @@ internal sealed class AuthService(
 
         foreach (AuthIssuer issuer in after.Issuers)
         {
-            // Otherwise the rule would admit its tokens as the next user of that name, or grant the next role.
+            // An issuer's rule must not outlive the user or role that it names. It would apply to the next one that is
+            // created with that name.
             if (
                 issuer.Rules.FirstOrDefault(rule => AccessPlan.FindMissingTarget(after, rule) is not null) is { } orphan
             )

@@ -150,6 +150,9 @@ internal sealed class SignOnService(
         return Base64Url.EncodeToString(secret);
     }
 
+    /// <summary>
+    /// Finds an issuer at which people can sign on. Fetches its endpoints first if they are not known yet.
+    /// </summary>
     private async ValueTask<(AuthIssuer? Issuer, Problem? Problem)> FindAsync(string name)
     {
         if (permissions.Rules?.FindIssuer(name) is { ClientId.Length: > 0, Endpoints.Token: "" })
@@ -238,6 +241,8 @@ internal sealed class SignOnService(
     {
         // The first set of claims is the ID token's.
         string subject = claims[0].Text("sub")!;
+
+        // A person has no password. The account's secret holds the issuer and the subject, which identify it.
         string secret = AuthAccount.SecretOf(issuer, subject);
         asked.Audit?.Jwt = (issuer.Url, subject);
         ServiceCallContext call = new(Caller.Cluster, RequiredPermission.Authenticated) { Audit = asked.Audit };

@@ -42,6 +42,8 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
     private readonly List<AuditedKeys> _keys = [];
     private HashSet<(long Lease, string Outcome)>? _renewals;
     private string? _about;
+
+    /// <summary>True once the request's outcome is written. Only a stream writes further lines after that.</summary>
     private bool _isWritten;
 
     /// <summary>
@@ -171,6 +173,8 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
     /// <param name="outcome">The request's outcome: <c>ok</c>, or the name of the error.</param>
     public void Write(string outcome)
     {
+        // A successful login comes from an anonymous caller too, but must not be throttled. It is recognized by the
+        // account that it names or changes.
         bool isLogin = outcome == Ok && (_about is not null || Grants.Count > 0);
 
         // The rate limit does not count a stream's later messages.
@@ -221,8 +225,8 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
     /// <summary>Records keys that a request accesses or refers to.</summary>
     public void Note(KvRange keys, KeyAccess access)
     {
-        // A written key is listed separately even if it lies in a listed range. A key that is both read and written is
-        // listed once.
+        // Merge with an entry for exactly the same keys, so a key that is both read and written is listed once. A read
+        // also merges with a wider read. A written key is listed separately even if it lies in a listed range.
         bool isWrite = access == KeyAccess.Write;
         int same = _keys.FindIndex(known =>
             known.Keys.Contains(keys) && (keys.Contains(known.Keys) || !(isWrite || known.IsWrite))
@@ -240,6 +244,7 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
     {
         if (_keys.Count == MaxKeys)
         {
+            // The line is full. Writing it empties _keys, and the request's last line is still to come.
             Write(Continued);
             _isWritten = false;
         }
@@ -250,6 +255,8 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
     private void Write(string outcome, bool mayBeFlood)
     {
         _isWritten = true;
+
+        // The keys of a failed request are shortened, unless it may have changed them.
         bool mayHaveWritten = WriteOutcome is not null && WriteOutcome != ProblemType.Forbidden.Name;
         AuditedKeys[] keys = outcome is Ok or Continued || mayHaveWritten ? [.. _keys] : [.. _keys.Select(Cut)];
         AuditLine line = new(log.Now, who, from, Cut(action), _about, keys, outcome, Revision, IsOfToken, Succeeded)

@@ -109,6 +109,7 @@ internal sealed class AuditLog : IAsyncDisposable
             NoteError(e);
         }
 
+        // The supervisor restarts the writer after an unexpected error.
         _writing = supervisor.RunAsync(Job.AuditLog, () => Offload.RunAsync(WriteAllAsync), NoteError);
     }
 
@@ -164,11 +165,15 @@ internal sealed class AuditLog : IAsyncDisposable
         if (permit is { IsAcquired: false })
         {
             Interlocked.Increment(ref _skipped);
+            return;
         }
-        else if (
-            Interlocked.Add(ref _waitingBytes, line.Bytes) > MaxWaitingBytes
-            || !_waiting.Writer.TryWrite(line with { Skipped = Interlocked.Exchange(ref _skipped, 0) })
-        )
+
+        // Reserve the line's memory first, and give it back if the line cannot be queued.
+        long waitingBytes = Interlocked.Add(ref _waitingBytes, line.Bytes);
+        bool isQueued =
+            waitingBytes <= MaxWaitingBytes
+            && _waiting.Writer.TryWrite(line with { Skipped = Interlocked.Exchange(ref _skipped, 0) });
+        if (!isQueued)
         {
             Interlocked.Add(ref _waitingBytes, -line.Bytes);
             Interlocked.Increment(ref _dropped);
@@ -197,6 +202,8 @@ internal sealed class AuditLog : IAsyncDisposable
     private async Task WriteAllAsync()
     {
         ArrayBufferWriter<byte> formatted = new();
+
+        // A batch is left over only after a restart of the writer.
         while (_batchLines > 0 || await WaitForLinesAsync())
         {
             while (_batch.WrittenCount < BatchBytes && _waiting.Reader.TryRead(out AuditLine? line))
@@ -206,6 +213,7 @@ internal sealed class AuditLog : IAsyncDisposable
 
             while (!await TryWriteAsync(_batch.WrittenMemory))
             {
+                // With --audit-log-full refuse, the batch is retried until it is written. Otherwise it is lost.
                 if (!_settings.RefusesWhenFull || _isStopping)
                 {
                     Interlocked.Add(ref _dropped, _batchLines);

@@ -13,6 +13,11 @@ namespace RaftStore.Services.Auth;
 /// Authenticates callers: by a token of the cluster or of an issuer, by a user name and password, or by a client
 /// certificate.
 /// </summary>
+/// <remarks>
+/// There are three kinds of token: a machine token, a login (the token that a user gets for a password), and an
+/// issuer's JWT. The methods take an anonymous caller, which carries the request's address and connection, and return
+/// it with the account filled in. This node's state may be stale, so it catches up before it refuses a credential.
+/// </remarks>
 internal sealed class Authenticator(
     ReplicaHost host,
     Authorizer permissions,
@@ -136,7 +141,9 @@ internal sealed class Authenticator(
         CertificateNames names = _names.GetValue(certificate, NamesIn);
         Caller caller = CallerOf(UserNamedIn(names, rules), anonymous);
 
-        // A DNS name counts only while the user has no password, so a new password must end its requests.
+        // A certificate with a common name stays valid when its user's password changes, which NoSecret says. A DNS
+        // name counts only while the user has no password, so that caller keeps its secret revision, and a new password
+        // ends its requests.
         return caller.IsAuthenticated && names.CommonName.Length > 0
             ? caller with
             {
@@ -164,7 +171,7 @@ internal sealed class Authenticator(
             || !IsValid(known.Caller, rules)
         )
         {
-            return FindAsync(anonymous, token.ToString(), extendsLogin, isStale);
+            return ValidateAndCacheAsync(anonymous, token.ToString(), extendsLogin, isStale);
         }
 
         if (extendsLogin)
@@ -181,7 +188,7 @@ internal sealed class Authenticator(
     /// </summary>
     public async ValueTask ExtendLoginAsync(string presented)
     {
-        if (IsValid(Find(TokenHash.Of(TokenIn(presented).ToString())), permissions.Rules))
+        if (IsValid(HolderOf(TokenHash.Of(TokenIn(presented).ToString())), permissions.Rules))
         {
             await IdentifyAsync(
                 new Caller(Account: 0, Name: null, From: null),
@@ -208,6 +215,9 @@ internal sealed class Authenticator(
         long nowMs = NowMs;
         long extendedMs = Volatile.Read(ref known.ExtendedMs);
         long expiresMs = nowMs + settings.LoginMs + (settings.LoginMs / 8);
+
+        // Only the request that wins the exchange proposes the extension. If that fails, the old expiry is put back, so
+        // that a later request tries again.
         if (
             extendedMs < nowMs + settings.LoginMs
             && Interlocked.CompareExchange(ref known.ExtendedMs, expiresMs, extendedMs) == extendedMs
@@ -236,7 +246,7 @@ internal sealed class Authenticator(
     /// <summary>
     /// Checks a token that is not in the cache or no longer valid there, and caches it if it is valid.
     /// </summary>
-    private async ValueTask<(Caller Caller, Problem? Problem)> FindAsync(
+    private async ValueTask<(Caller Caller, Problem? Problem)> ValidateAndCacheAsync(
         Caller anonymous,
         string token,
         bool extendsLogin,
@@ -294,7 +304,7 @@ internal sealed class Authenticator(
     private async ValueTask<(Caller Caller, Problem? Problem)> LookUpAsync(string token, bool isStale)
     {
         TokenHash hash = TokenHash.Of(token);
-        Caller caller = Find(hash);
+        Caller caller = HolderOf(hash);
         bool isExpiredLogin = caller.Login != UInt128.Zero && caller.ExpiresMs <= NowMs;
         if (caller.IsAuthenticated && (!isExpiredLogin || isStale))
         {
@@ -304,7 +314,7 @@ internal sealed class Authenticator(
         RefusalReason refusal = await host.StartedReplica.ConfirmReadAsync(
             host.Clock.NowMs + settings.RequestTimeoutMs
         );
-        return (Find(hash), OutcomeMapper.BeforeWrite(refusal));
+        return (HolderOf(hash), OutcomeMapper.BeforeWrite(refusal));
     }
 
     private void Remember(string token, ValidatedToken known)
@@ -335,7 +345,7 @@ internal sealed class Authenticator(
     /// <summary>
     /// The caller to whom a token was issued, even if it has ended since; anonymous if the token is unknown.
     /// </summary>
-    private Caller Find(TokenHash hash)
+    private Caller HolderOf(TokenHash hash)
     {
         if (host.Replica?.View is { } view && view.Table<LoginsView>().TryFind(hash.Value, out LoginSession login))
         {

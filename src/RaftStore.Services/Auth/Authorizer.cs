@@ -15,6 +15,8 @@ internal sealed class Authorizer(ReplicaHost host)
     private readonly Lock _gate = new();
     private Task<bool>? _nextChange;
     private AuthView? _rules;
+
+    /// <summary>True once this node has been up to date at some time since its start.</summary>
     private bool _hasCaughtUp;
 
     /// <summary>
@@ -75,6 +77,7 @@ internal sealed class Authorizer(ReplicaHost host)
                 return;
             }
 
+            // An expiry changes no rules, so it needs a timer. If the credential never expires, leftMs is negative.
             TimeSpan timeout = TimeSpan.FromMilliseconds(
                 leftMs > 0 ? Math.Min(leftMs, int.MaxValue) : Timeout.Infinite
             );
@@ -136,7 +139,8 @@ internal sealed class Authorizer(ReplicaHost host)
             return call.Caller.IsAuthenticated ? LoginEnded() : Refuse(isAuthenticated: false);
         }
 
-        // The two enums use the same bits for the admin permissions.
+        // The two enums use the same bits for the admin permissions. With OrSelf, callers may act on their own account
+        // without the permission, so the handler must check whose account it is.
         AdminPermissions required = (AdminPermissions)(call.Permission & (RequiredPermission)AdminPermissions.All);
         AdminPermissions missing = required & ~granted.Admin;
         return missing == AdminPermissions.None || call.Permission.HasFlag(RequiredPermission.OrSelf)

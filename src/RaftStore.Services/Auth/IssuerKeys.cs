@@ -91,6 +91,7 @@ internal sealed partial class IssuerKeys(
         await state.Gate.AcquireAsync();
         try
         {
+            // If another fetch has begun during the wait for the gate, its result serves this caller too.
             if (state.Begun == begunBefore)
             {
                 long leftMs = state.BegunMs + pauseMs - host.Clock.NowMs;
@@ -117,6 +118,8 @@ internal sealed partial class IssuerKeys(
     /// </summary>
     private async Task<Problem?> FetchAndStoreAsync(string name, FetchState state)
     {
+        // Each round reads the rules anew, and then either fetches or proposes. 'asked' is the issuer's record for
+        // which 'fetched' was fetched.
         AuthIssuer? asked = null;
         AuthIssuer? fetched = null;
         while (permissions.Rules is { } rules && rules.FindIssuer(name) is { } issuer)
@@ -140,6 +143,8 @@ internal sealed partial class IssuerKeys(
                 GuardedCommand.Encode(Credential.Cluster, change.Encode()),
                 deadlineMs
             );
+
+            // Catch up after the write, so that the caller or the next round sees the newest keys on this node.
             if (
                 outcome.Certainty != WriteCertainty.Applied
                 || await host.StartedReplica.ConfirmReadAsync(deadlineMs) != RefusalReason.None

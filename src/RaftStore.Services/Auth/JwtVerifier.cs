@@ -90,6 +90,7 @@ internal sealed partial class JwtVerifier(
             verdict = await JudgeAgainAsync(verdict, token, isIdToken);
         }
 
+        // The issuer may have rotated its keys, so ask it for the current ones.
         if (verdict is { Failed: Check.Signature, Issuer: { HasFixedKeys: false } issuer })
         {
             if (await keys.SearchAsync(issuer.Name) is { } unsure)
@@ -98,6 +99,8 @@ internal sealed partial class JwtVerifier(
             }
 
             verdict = await JudgeAgainAsync(verdict, token, isIdToken);
+
+            // If the issuer is down, a token with an unknown key may well be valid, so do not call it invalid.
             if (
                 verdict.Failed == Check.Signature
                 && keys.FailureOf(issuer.Name) is not null

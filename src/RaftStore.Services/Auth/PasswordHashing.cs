@@ -158,6 +158,8 @@ internal sealed partial class PasswordHashing : IDisposable
         (string, IPAddress) who = (account.Name, from ?? IPAddress.None);
         bool isCorrect = right == DigestOf(password);
         bool isNewGuess = !isCorrect && !_wrong.ContainsKey(GuessOf(account.Name, account, password));
+
+        // Only a new wrong guess is counted. Any other password is just checked against the limit.
         bool hasMissedTooOften = isNewGuess ? !_cacheMisses.TryCount(who) : _cacheMisses.IsBlocked(who);
         bool hasFailedTooOften = _userFailures.IsBlocked(who);
         return isCorrect && !hasMissedTooOften && !hasFailedTooOften;

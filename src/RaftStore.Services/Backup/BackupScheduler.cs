@@ -14,6 +14,11 @@ namespace RaftStore.Services.Backup;
 /// progress. Normally the leader takes the backups and archives the changes. A follower takes over if the files in its
 /// own backup target show that a backup or an archive is overdue (ADR 30). All work runs on one dedicated thread, so a
 /// target that hangs blocks nothing else. The public members are thread-safe.
+/// <para>
+/// At each tick, the thread runs those of five jobs that are due: list the target, archive the new changes, take a full
+/// backup, prune old files, and audit (read files again to find damage). The last three can take long, so they call
+/// back to keep archiving changes meanwhile. While the listing fails, no other job runs.
+/// </para>
 /// </remarks>
 #pragma warning disable CA1001 // The thread may outlive the server if the target hangs, so only the thread disposes of anything.
 internal sealed class BackupScheduler
@@ -63,18 +68,27 @@ internal sealed class BackupScheduler
         _audit;
     private readonly CancellationTokenSource _aborted = new();
     private readonly TaskCompletionSource _stopping = NewSignal();
+
+    /// <summary>Ends the thread's sleep early. The thread replaces it after each use.</summary>
     private TaskCompletionSource _wake = NewSignal();
+
+    /// <summary>Completes when the thread has ended; null until it has started.</summary>
     private volatile TaskCompletionSource? _stopped;
 
     // Set by DescribeAsync to ask for a listing, and completed after it.
     private TaskCompletionSource? _wantedList;
     private volatile bool _isLeader;
+
+    // True while a job runs. Only then does a silent target count as hanging.
     private volatile bool _isWorking;
+
+    // When the target was last listed, and when this node last archived changes.
     private long _listedMs;
     private long _archivedMs;
     private long _nextAuditMs;
 
-    // The earliest time for a backup that is not scheduled, and the pause that led to it.
+    // An unscheduled backup is one that archiving needs before the interval is over, as after a gap. This is the
+    // earliest time for the next one, and the pause that led to it.
     private (long AtMs, long PauseMs) _nextUnscheduled;
 
     // The backup after which pruning is due; null if it is not due.
@@ -289,7 +303,8 @@ internal sealed class BackupScheduler
             }
         }
 
-        // The whole cluster may be stopping, so no node can rely on another to archive the last changes.
+        // The whole cluster may be stopping, so no node can rely on another to archive the last changes. Act as a
+        // follower, for which they are due at once during a stop; a leader would wait for its interval.
         _isLeader = false;
         _changes.RetryMs = 0;
         Attempt(_changes);
@@ -324,11 +339,13 @@ internal sealed class BackupScheduler
     /// </summary>
     private void Attempt(BackupJob job)
     {
-        if ((job != _list && _list.Error is not null) || (job.IsDue() && NowMs < job.RetryMs))
+        bool lacksListing = job != _list && _list.Error is not null;
+        if (lacksListing || (job.IsDue() && NowMs < job.RetryMs))
         {
             return;
         }
 
+        // Attempts nest: a long job archives changes meanwhile.
         bool wasWorking = _isWorking;
         try
         {
@@ -439,6 +456,8 @@ internal sealed class BackupScheduler
             return true;
         }
 
+        // A follower's grace period starts anew only when the changes that it has waited for are archived. So it
+        // measures how long the oldest change has waited, however many newer ones arrive.
         if (IsArchived(_expectedChanges.Revision, _expectedChanges.TablesIndex))
         {
             _expectedChanges = (view.Revision, view.TablesIndex, NowMs);
@@ -463,15 +482,22 @@ internal sealed class BackupScheduler
         return NowMs >= _archivedMs + waitMs;
     }
 
+    /// <summary>
+    /// True if the target has the keys up to a revision, and the users and settings (the tables) up to a log index.
+    /// </summary>
     private bool IsArchived(long revision, long tablesIndex) =>
         revision <= _writer.ArchivedRevision && tablesIndex <= _writer.ArchivedIndex;
 
     private bool IsBackupDue()
     {
         ArchiveFile? newest = _writer.Backups is [.., var last] ? last : null;
+
+        // Archiving needs a new backup to start from after a gap, a lost file, or a change of the encryption key.
         bool needsNewStart =
             _writer.NeedsBackup || _writer.NeedsRepairByBackup || (_isLeader && newest?.KeyId != _archive.KeyId);
         bool isDue = !HasRecentBackup || (needsNewStart && NowMs >= _nextUnscheduled.AtMs);
+
+        // A follower's grace period starts when a backup becomes due, and again if a newer backup appears.
         if (!isDue)
         {
             _expectedBackup = null;
@@ -526,6 +552,8 @@ internal sealed class BackupScheduler
     private void Audit()
     {
         long bytes = _writer.Audit(AuditBytes, ArchiveMeanwhile);
+
+        // A large file overshoots the budget, so the next audit waits that much longer.
         _nextAuditMs = NowMs + (PollMs * Math.Max(1, bytes / AuditBytes));
     }
 

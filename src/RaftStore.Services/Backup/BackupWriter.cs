@@ -15,6 +15,11 @@ namespace RaftStore.Services.Backup;
 /// <remarks>
 /// The methods block, and run on the thread of <see cref="BackupScheduler"/>. Any thread may read the properties. The
 /// target holds full backups, files of the changes after them, and a manifest that names these files.
+/// <para>
+/// Several nodes may write the manifest without a lock. So this node keeps its own copy, and merges the target's into
+/// it. A file that is missing or damaged is first recorded as lost. It becomes repaired once its changes are archived
+/// again from the store's history, or once a new backup makes it unnecessary.
+/// </para>
 /// </remarks>
 /// <param name="stopping">Once this task has ended, a full backup is abandoned.</param>
 internal sealed class BackupWriter(
@@ -56,10 +61,10 @@ internal sealed class BackupWriter(
     private volatile BackupManifest? _manifest;
     private volatile bool _isPublished = true;
 
-    // The manifest that this node wrote last.
+    // The manifest that this node wrote last; null once the target is seen to have another.
     private BackupManifest? _written;
 
-    // All backups, and the changes after the newest one.
+    // The last listing of the target: all backups, and the changes after the newest one.
     private BackupCatalog? _listed;
 
     // The revision at which archiving stopped because the next changes were compacted. While _stuckAt equals
@@ -71,7 +76,11 @@ internal sealed class BackupWriter(
 
     // The reader of the state that a full backup is writing now; otherwise null.
     private KvReader? _captured;
+
+    // The time until which the rate limit makes the thread sleep.
     private double _pausedUntilMs;
+
+    // When the target last responded.
     private long _activeMs = host.Clock.NowMs;
 
     /// <summary>The cluster's verified and intact backups, oldest first.</summary>
@@ -137,51 +146,28 @@ internal sealed class BackupWriter(
         NoteProgress();
         BackupManifest known = Manifest.WithLost(found is null ? [] : [found]);
         BackupCatalog catalog = archive.ListNewest(known);
-        BackupManifest manifest = catalog.Manifest?.Merge(known) ?? known;
+        BackupManifest manifest = Reconcile(known, catalog);
 
-        // A slow node may have put back a manifest that names backups which were pruned since.
-        IEnumerable<ArchiveFile> pruned = catalog.Missing.Where(file =>
-            !known.Keeps(file) && ArchiveFile.ByName.Compare(file, known.Backups.Max) < 0
-        );
-        manifest = manifest with { Backups = manifest.Backups.Except(pruned), Lost = manifest.Lost.Except(pruned) };
-        manifest = manifest.WithLost(catalog.Missing);
-
-        // A file counts only once the manifest names it, because nothing else would reveal its loss. Without a
-        // manifest, start from the listed backups.
-        if (manifest.LastRevision <= 0)
-        {
-            manifest = manifest.WithListed(catalog.Backups);
-        }
-
+        // A restore can use only intact files. Their newest unbroken chain ends at 'reached'.
         catalog = catalog.Without(manifest.Lost.Union(manifest.Repaired));
         ArchiveFile[] backups = [.. catalog.Backups.Where(manifest.Keeps)];
         long reached = (catalog with { Backups = backups }).Ranges() is [.., var range] ? range.LastRevision : 0;
+
+        // But a file counts as archived only once the manifest names it, because nothing else would reveal its loss.
         long archived = Math.Min(reached, manifest.LastRevision);
-
-        // The target may only seem ahead because this node lags, so catch up and compare again.
-        if (
-            reached > Replica.View?.Revision
-            && thread.Wait(Replica.ConfirmReadAsync(DeadlineMs)) == RefusalReason.None
-            && reached > Replica.View?.Revision
-        )
-        {
-            throw new BackupException(
-                BackupError.Unreadable,
-                $"the target holds revision {reached}, which this cluster has not reached. A copy of this cluster wrote it: give each its own --backup-to"
-            );
-        }
-
+        CheckTargetIsNotAhead(reached);
         foreach (ArchiveFile lost in manifest.Lost.Except(Manifest.Lost))
         {
             BackupLog.Lost(log, lost.Path, archive.Location);
         }
 
-        // The first backup is written before the first manifest, so a missing manifest counts as damage only from the
-        // next listing on.
+        // The target's manifest must equal ours. It may be missing only while we knew of no file and no changes are
+        // archived, because the first backup is written before the first manifest.
         _isPublished = catalog.Manifest?.HasSameText(manifest)
             ?? (known.LastRevision == 0 && catalog.Changes.Count == 0);
         if (_written is not null && catalog.Manifest?.HasSameText(_written) == false)
         {
+            // Another node has written the manifest since.
             _written = null;
         }
 
@@ -190,6 +176,7 @@ internal sealed class BackupWriter(
         _listed = catalog;
         if (archived == 0)
         {
+            // The target has no usable backup. This makes NeedsBackup true.
             Volatile.Write(ref _stuckAt, 0);
         }
 
@@ -202,8 +189,12 @@ internal sealed class BackupWriter(
     /// </summary>
     public void WriteChanges()
     {
+        // One new file covers both: it begins where the oldest lost file began, if that is earlier.
         ArchiveFile[] repaired = [.. Manifest.Lost.Where(IsInHistory)];
         long after = repaired.Select(file => file.After!.Value).Append(_archivedRevision).Min();
+
+        // Take the newest state, with the changes that _unarchived has kept. A node that lags behind the archive has
+        // nothing to add.
         KvReader? reader;
         using (KvReader? newest = Replica.OpenReader(continued: _unarchived))
         {
@@ -224,6 +215,8 @@ internal sealed class BackupWriter(
 
             KvView view = reader.View;
             ArchiveFile file = new(host.Cluster, view.Revision, Now, after, archive.KeyId);
+
+            // Each file names the one before it. In a repair, that may be an older file than the manifest's last.
             ArchiveFile? previous =
                 Manifest.Last?.Revision <= after
                     ? Manifest.Last
@@ -253,6 +246,7 @@ internal sealed class BackupWriter(
                         Pause(bytes / ChangesSpeedup, reader);
                     }
 
+                    // These changes are written, so keep only the later ones while the file is verified.
                     ReplaceUnarchived(reader.KeepChangesAfter(view.Revision));
                 },
                 bytes => Pause(bytes / ChangesSpeedup, _unarchived)
@@ -294,6 +288,8 @@ internal sealed class BackupWriter(
 
         if (!CanArchive)
         {
+            // Archiving will resume from this backup, so keep the changes after it. The step above may have found a
+            // gap, which is why CanArchive is read again.
             ReplaceUnarchived(captured.Reader.KeepChangesAfter(view.Revision));
         }
 
@@ -310,11 +306,14 @@ internal sealed class BackupWriter(
                     writtenBytes = bytes;
                 }
 
+                // Release the state now. Reading the file back to verify it takes long, and does not need it.
                 _captured = null;
                 captured.Dispose();
             },
             bytes => Step(bytes, meanwhile)
         );
+
+        // The backup makes up only for the files that were lost before it began.
         Publish(manifest => manifest.With(file).WithRepaired([.. lost.Where(manifest.Lost.Contains)]));
         Refresh();
         BackupLog.Taken(log, file.Name, archive.Location, view.Revision, host.Clock.NowMs - startedMs);
@@ -333,6 +332,9 @@ internal sealed class BackupWriter(
             settings.DailyBackupsKept,
             settings.WeeklyBackupsKept
         );
+
+        // Publish first, so that the manifest never names a deleted file. The callback sets 'before' to the manifest
+        // that it prunes, which may include other nodes' files.
         BackupManifest before = Manifest;
         Publish(manifest =>
         {
@@ -357,6 +359,8 @@ internal sealed class BackupWriter(
         {
             countedBytes += Math.Max(fileBytes, MinAuditedBytes);
             fileBytes = 0;
+
+            // Files that were lost and have been replaced are checked too, because they may come back.
             bool wasLost = Manifest.Repaired.Contains(file);
             if (damage is not null && !wasLost)
             {
@@ -369,6 +373,7 @@ internal sealed class BackupWriter(
             }
         }
 
+        // The newest files get the next turn only if the pass over all files did not end within this one.
         _auditsNewest = !_auditsNewest && countedBytes >= maxBytes;
         return countedBytes;
 
@@ -396,6 +401,48 @@ internal sealed class BackupWriter(
 
     /// <summary>Stops retaining unarchived changes, so that compaction can free them.</summary>
     public void ReleaseChanges() => ReplaceUnarchived(null);
+
+    /// <summary>
+    /// Computes what the manifest should say, from this node's copy, the target's copy and the files that exist.
+    /// </summary>
+    private static BackupManifest Reconcile(BackupManifest known, BackupCatalog catalog)
+    {
+        BackupManifest manifest = catalog.Manifest?.Merge(known) ?? known;
+
+        // A slow node may have put back a manifest that names backups which were pruned since. Those are the missing
+        // files that this node no longer keeps, and that are older than its newest backup. Only the other missing files
+        // are lost.
+        IEnumerable<ArchiveFile> pruned = catalog.Missing.Where(file =>
+            !known.Keeps(file) && ArchiveFile.ByName.Compare(file, known.Backups.Max) < 0
+        );
+        manifest = manifest with { Backups = manifest.Backups.Except(pruned), Lost = manifest.Lost.Except(pruned) };
+        manifest = manifest.WithLost(catalog.Missing);
+
+        // Without a manifest, start from the listed backups.
+        if (manifest.LastRevision <= 0)
+        {
+            manifest = manifest.WithListed(catalog.Backups);
+        }
+
+        return manifest;
+    }
+
+    /// <summary>Throws if the target holds a revision that this cluster has not reached.</summary>
+    private void CheckTargetIsNotAhead(long reached)
+    {
+        // The target may only seem ahead because this node lags, so catch up and compare again.
+        if (
+            reached > Replica.View?.Revision
+            && thread.Wait(Replica.ConfirmReadAsync(DeadlineMs)) == RefusalReason.None
+            && reached > Replica.View?.Revision
+        )
+        {
+            throw new BackupException(
+                BackupError.Unreadable,
+                $"the target holds revision {reached}, which this cluster has not reached. A copy of this cluster wrote it: give each its own --backup-to"
+            );
+        }
+    }
 
     /// <summary>True for a file of changes that this node's history still has; false for a full backup.</summary>
     private bool IsInHistory(ArchiveFile file) => file.After + 1 >= Replica.View?.FirstChange;
@@ -507,6 +554,7 @@ internal sealed class BackupWriter(
         bool isUrgent =
             stopping.IsCompleted
             || (reader?.FirstChange < Replica.View?.FirstChange && Replica.StoreMemoryBytes > host.Budget.QuotaBytes);
+
         // Pauses add up until they reach a millisecond. Idle time earns at most a millisecond of credit.
         _pausedUntilMs = isUrgent
             ? nowMs

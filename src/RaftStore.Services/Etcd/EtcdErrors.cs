@@ -190,6 +190,7 @@ internal static class EtcdErrors
         }
     }
 
+    /// <summary>The reason as a trailer, whose value must be printable ASCII.</summary>
     private static Metadata.Entry ReasonOf(Problem problem) =>
         new(ReasonKey, string.Concat(problem.Detail.Select(letter => letter is >= ' ' and <= '~' ? letter : '?')));
 

@@ -39,6 +39,8 @@ internal sealed class EtcdWatcher : IWatchListener
     private readonly WorkQueue<EtcdWatcher> _woken;
     private readonly long _createdRevision;
     private readonly bool _allowsFragments;
+
+    /// <summary>True while the watch is in the woken queue, so that it joins only once.</summary>
     private bool _isQueued;
 
     /// <summary>Becomes the listener of the stream.</summary>
@@ -165,6 +167,8 @@ internal sealed class EtcdWatcher : IWatchListener
 
         EndResponse(isFragment: false);
         Progress?.NoteEvents(messages[^1].Revision);
+
+        // The messages keep their memory permit until the batch has been sent.
         batch.Hold(this);
 
         void EndResponse(bool isFragment)

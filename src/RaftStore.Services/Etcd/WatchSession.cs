@@ -15,6 +15,16 @@ namespace RaftStore.Services.Etcd;
 /// the responses of all queued watches are sent together. A watch that must wait for history or memory moves to a
 /// second queue, so that it does not hold up the others.
 /// </summary>
+/// <remarks>
+/// Four tasks work on a stream, and each holds <see cref="_sendLock"/> while it changes watches or sends:
+/// <see cref="ServeAsync"/> handles the requests, <see cref="ServeWokenAsync"/> and <see cref="CatchUpAsync"/> serve
+/// the two queues, and <see cref="ServeProgressRequestsAsync"/> answers progress requests. A failure in any of them
+/// ends the whole stream.
+/// <para>
+/// A watch that catches up reads without the lock. If it ends meanwhile, it cannot be closed yet, and waits in
+/// <see cref="_ending"/> until that read returns.
+/// </para>
+/// </remarks>
 internal sealed class WatchSession : IAsyncDisposable
 {
     /// <summary>The watch id in responses that concern either no watch or all watches.</summary>
@@ -145,6 +155,7 @@ internal sealed class WatchSession : IAsyncDisposable
     {
         if (_call.Service.Caller.Refusal is { } unauthenticated)
         {
+            // Keep the stream open for a while, so that each request for a watch gets its own refusal.
             _failure = ExceptionDispatchInfo.Capture(EtcdErrors.Of(unauthenticated));
             _tasks.Add(EndLaterAsync());
         }
@@ -203,14 +214,14 @@ internal sealed class WatchSession : IAsyncDisposable
             {
                 await SendAsync(batch => End(batch, new WatchResponse { WatchId = cancel.WatchId, Canceled = true }));
             }
-            else if (
-                request.ProgressRequest is not null
-                && _call.Service.Caller.Refusal is null
-                && Interlocked.Increment(ref _progressRequests) == 1
-            )
+            else if (request.ProgressRequest is not null && _call.Service.Caller.Refusal is null)
             {
-                _tasks.RemoveAll(task => task.IsCompletedSuccessfully);
-                _tasks.Add(ServeProgressRequestsAsync());
+                int pending = Interlocked.Increment(ref _progressRequests);
+                if (pending == 1)
+                {
+                    _tasks.RemoveAll(task => task.IsCompletedSuccessfully);
+                    _tasks.Add(ServeProgressRequestsAsync());
+                }
             }
         }
 
@@ -218,6 +229,10 @@ internal sealed class WatchSession : IAsyncDisposable
         await _host.DelayAsync(Timeout.Infinite, _end.Token).SuppressThrowing();
     }
 
+    /// <summary>
+    /// Creates a watch. A refusal concerns only this watch. Any other problem ends the stream, except for a compacted
+    /// start revision: that watch is created and then cancelled, as in etcd.
+    /// </summary>
     private async Task CreateAsync(WatchCreateRequest request)
     {
         WatchQuery? query = EtcdWatcher.ToQuery(request);
@@ -293,6 +308,7 @@ internal sealed class WatchSession : IAsyncDisposable
     /// </summary>
     private async ValueTask<(WatchStream?, Problem?)> OpenAsync(WatchQuery query, long startRevision)
     {
+        // A watch with a start revision need not catch up for its data, but must for the caller's newest permissions.
         if (
             (startRevision == 0 || _call.Service.Caller.IsAuthenticated)
             && NeedsConfirmation(_host.StartedReplica.Status)
@@ -431,6 +447,7 @@ internal sealed class WatchSession : IAsyncDisposable
             Fail(failure);
         }
 
+        // The stream has ended. Empty the queue, which would otherwise call this method again and again.
         while (_woken.Count > 0)
         {
             _woken.Take();
@@ -445,6 +462,8 @@ internal sealed class WatchSession : IAsyncDisposable
         {
             EtcdWatcher watch = _woken.Take();
             watch.NoteDequeued();
+
+            // A watch that is catching up cannot read now. EndCatchUp wakes it again.
             watch.HasMissedWake = watch.IsCatchingUp;
             if (!watch.IsCatchingUp && !watch.IsEnded)
             {
@@ -497,6 +516,7 @@ internal sealed class WatchSession : IAsyncDisposable
             }
             catch (OperationCanceledException)
             {
+                // The interrupt may have been meant for another watch, so this one must read again.
                 watch.Wake();
             }
 
@@ -518,6 +538,7 @@ internal sealed class WatchSession : IAsyncDisposable
         {
             if (_ending.Count == 0)
             {
+                // No ended watch is left, so waits for memory need no longer be interrupted.
                 _interrupt = new();
             }
 
@@ -566,8 +587,9 @@ internal sealed class WatchSession : IAsyncDisposable
         }
         else if (watch.Progress is { IsDue: true } progress)
         {
-            // A client's revision must not go back.
             progress.IsDue = false;
+
+            // A client's revision must not go back.
             if (watch.Stream.Revision >= Math.Max(watch.StartRevision, _notifiedRevision))
             {
                 batch.Add(new WatchResponse { Header = _host.HeaderAt(watch.Stream.Revision), WatchId = watch.Id });
@@ -614,6 +636,9 @@ internal sealed class WatchSession : IAsyncDisposable
     {
         // Read only once, because the watches of a busy node may never be at the newest revision.
         long requested = await ReadRevisionAsync();
+
+        // Wait until no watch is behind that revision. Each round checks under the lock, and then sleeps until a batch
+        // was sent or the hub has dispatched changes.
         long revision = requested;
         EtcdWatcher? behind = null;
         while (true)

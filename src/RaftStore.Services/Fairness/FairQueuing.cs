@@ -11,7 +11,11 @@ namespace RaftStore.Services.Fairness;
 /// Assigns the requests of all APIs to priority levels. Each priority level has a concurrency limit, measured in seats;
 /// a small request takes one seat. Thread-safe.
 /// </summary>
-/// <remarks>See <c>docs/overload.md</c> and ADR 35.</remarks>
+/// <remarks>
+/// The levels are for operators (admin requests and lease renewals), writes, reads, and scans. A scan is a long read,
+/// which runs in time slices and queues for each. Costly transactions are also limited to a rate per client. See
+/// <c>docs/overload.md</c> and ADR 35.
+/// </remarks>
 internal sealed partial class FairQueuing : IDisposable
 {
     /// <summary>
@@ -108,6 +112,8 @@ internal sealed partial class FairQueuing : IDisposable
             call.IsRenewal || (call.Permission & (RequiredPermission)AdminPermissions.All) != RequiredPermission.None;
         PriorityLevel ordinary = bytes > 0 ? _writes : _reads;
         PriorityLevel level = isUrgent ? _operators : ordinary;
+
+        // A longer command holds a permit of the memory budget, which already counts it.
         int queuedBytes = Math.Min(bytes, MemoryBudget.FreeBytes);
 
         // A costly request takes all seats, and pays the rest afterwards. If it had to pay in advance, it would never

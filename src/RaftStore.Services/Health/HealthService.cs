@@ -226,6 +226,8 @@ internal sealed class HealthService(
                 "Unless the network or a proxy encrypts this traffic, set up TLS: see docs/tls.md."
             ),
         ];
+
+        // These rows need the permission for details. Other callers get one row that says so instead.
         HealthCheck[] restricted =
         [
             Advise("limits", IsStoreFilling(), "The store uses 80 % of its quota, or more", MakeSpace),
@@ -407,6 +409,10 @@ internal sealed class HealthService(
             ),
         };
 
+    /// <summary>
+    /// Serves two checks, of which at most one fails. Nodes of another cluster take this node out of service only if
+    /// they are at least as many as its own cluster's remaining voters.
+    /// </summary>
     private HealthFault? FindForeignNodes(bool isOutnumbered)
     {
         ForeignNodes found = node.Host.ForeignNodes;
@@ -443,6 +449,7 @@ internal sealed class HealthService(
         // A negative time means that the node does not know when its state was last up to date.
         if (status.FreshAsOfMs < 0)
         {
+            // A confirmed read also proves that the node has caught up once.
             return node.Counters.ConfirmedReads == 0
                 ? new("The node has not caught up with its leader since it started")
                 : null;

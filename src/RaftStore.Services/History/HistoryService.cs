@@ -251,6 +251,7 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
             null,
             result.Status switch
             {
+                // It was no retry after all. The scan's error says more about the compaction.
                 KvStatus.AlreadyCompacted => problem ?? outcome.Problem,
                 KvStatus.RangeTooLarge => new Problem(
                     ProblemType.RangeTooLarge,
@@ -319,6 +320,7 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
         return change.Lease == 0 ? "delete" : "expire";
     }
 
+    /// <summary>Computes the preview of a revert. Stops early once the revert would cost too much.</summary>
     /// <param name="access">What the audit log says about the keys of an undo, which the request does not name.</param>
     private async ValueTask<(RevertPreview? Preview, Problem? Problem)> ScanAsync(
         ServiceCallContext call,
@@ -328,6 +330,8 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
     {
         using ReadOutcome read = await store.ScanAsync(call, default);
         long revision = 0;
+
+        // For an undo, the two moments differ: the revision to undo and the one before it must both be readable.
         if (
             (read.Problem ?? Resolve(read, query.Moment, out _) ?? Resolve(read, query.To, out revision)) is { } problem
         )
@@ -364,6 +368,7 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
             );
     }
 
+    /// <summary>Calls a step until it returns false, and takes turns with other work in between.</summary>
     private async ValueTask RunAsync(ServiceCallContext call, Func<bool> step)
     {
         for (int steps = 1; step(); steps++)

@@ -49,7 +49,8 @@ internal static class HeldLocks
         more = true;
         foreach (LockClaim holder in reader.View.Locks.Holders(prefix))
         {
-            if (++examined > MaxExamined)
+            examined++;
+            if (examined > MaxExamined)
             {
                 return locks;
             }

@@ -57,6 +57,8 @@ internal sealed class KeyTreeService(TimeProvider time) : IDisposable
         List<PrefixNode> entries = [];
         int bytes = 0;
         ReadOnlyMemory<byte>? start = from.AsSpan().SequenceCompareTo(prefix) > 0 ? from : prefix;
+
+        // Each round finds the next key, makes an entry of it or of its subtree, and jumps past that entry.
         while (start is not null)
         {
             RangeQuery rest = new(all with { Start = start.Value }) { Revision = revision };
@@ -131,6 +133,7 @@ internal sealed class KeyTreeService(TimeProvider time) : IDisposable
         RangeCursor cursor = reader.Read(all);
         while (!cursor.VisitSlice(parts.Add))
         {
+            // Pause between the slices, so that the scan leaves the store's lock and the processor to others.
             await Task.Delay(TimeSpan.FromMilliseconds(1), time, cancellationToken);
         }
 

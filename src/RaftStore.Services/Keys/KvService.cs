@@ -65,12 +65,12 @@ internal sealed class KvService(
     )
     {
         long deadlineMs = DeadlineOf(call);
-        bool isAhead = constraints.MinRevision > (View?.Revision ?? 0);
+        bool awaitsRevision = constraints.MinRevision > (View?.Revision ?? 0);
         if (!constraints.IsStale)
         {
             // A read that waits for a future revision bypasses fair queuing, because it could use up part of the
             // concurrency limit for a long time.
-            AdmissionTicket admission = isAhead ? default : fairness.Admit(call, cost: 1, bytes: 0);
+            AdmissionTicket admission = awaitsRevision ? default : fairness.Admit(call, cost: 1, bytes: 0);
             if (admission.Queued is not null && !await admission.Queued)
             {
                 return ReadOutcome.Refused(fairness.Explain(admission.Queued));
@@ -84,7 +84,7 @@ internal sealed class KvService(
             }
         }
 
-        if (isAhead)
+        if (awaitsRevision)
         {
             RefusalReason behind = await Replica.WaitForRevisionAsync(constraints.MinRevision, deadlineMs);
             if (behind != RefusalReason.None)
@@ -181,7 +181,7 @@ internal sealed class KvService(
     /// </summary>
     /// <param name="isStale">True to allow a read-only transaction to return stale data.</param>
     /// <param name="uncountedBytes">
-    /// The number of bytes that <see cref="CheckTransactionAsync"/> ignores when it checks the transaction's size.
+    /// The bytes that do not count towards the size limit. etcd's API passes what our encoding may add to its request.
     /// </param>
     public async ValueTask<ChangeOutcome> TransactAsync(
         ServiceCallContext call,
@@ -196,12 +196,15 @@ internal sealed class KvService(
         }
 
         ReadOnlyMemory<byte> command = transaction.Encode();
+
+        // Above the hard limit for values, every byte counts, so that the command still fits into a log entry.
         int countedBytes = command.Length - (command.Length <= HardLimits.MaxValueBytes ? uncountedBytes : 0);
         if (await CheckTransactionAsync(countedBytes) is { } tooLong)
         {
             return new ChangeOutcome(default, tooLong);
         }
 
+        // A transaction with a fence goes through the log even if it only reads: the state machine checks the fence.
         if (!transaction.OnlyReads || call.Guard?.Lock is not null)
         {
             call.Audit?.NoteLeases(transaction);
@@ -214,6 +217,8 @@ internal sealed class KvService(
             }
             else
             {
+                // Ranges can be costly to apply, so the client's rate is limited too. Fix the deadline first, so that
+                // the wait counts towards it.
                 call = call with { DeadlineMs = DeadlineOf(call) };
                 (admission, Problem? overRate) = await fairness.AdmitAtRateAsync(call, cost, command.Length);
                 if (overRate is not null)
@@ -369,6 +374,7 @@ internal sealed class KvService(
             return outcome;
         }
 
+        // Without a reader, the result is lost although the write was applied. LimitTo(0) yields the status for that.
         return Replica.OpenReader(continued: before) is { } reader
             ? outcome with
             {
@@ -450,6 +456,7 @@ internal sealed class KvService(
         long extraCost = 0;
         try
         {
+            // Enforcing the node's quota may make the cluster read-only, so only a permitted write may trigger it.
             if (
                 hasValues
                 && quota.IsExceeded(unguarded.Length)
@@ -593,6 +600,9 @@ internal sealed class KvService(
         KvReader? reader = constraints.ReadsKeys ? Replica.OpenReader() : null;
         KvView? view = constraints.ReadsKeys ? reader?.View : View;
         Problem? problem = CheckView(view, constraints, stalenessMs);
+
+        // The audit log and the traffic sampler learn a read's keys by observing its permission checks. So for them,
+        // the view is restricted even if authentication is off.
         Action<KvRange, KeyAccess>? observer = constraints is { ReadsKeys: true, IsInspection: false }
             ? traffic.Sample(call.Caller)
             : null;

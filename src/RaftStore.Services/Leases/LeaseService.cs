@@ -192,6 +192,8 @@ internal sealed class LeaseService
         KvView? view = View;
         bool isLate = _host.Clock.NowMs >= deadlineMs;
         _isTooSlow = isLate;
+
+        // The leader's note counts only if it came in time, and from the term that the read has confirmed.
         if (isLate || !isConfirmed || view is null || report?.Term != _host.StartedReplica.Status.Term)
         {
             return new KvResult?[ids.Length];
@@ -202,9 +204,9 @@ internal sealed class LeaseService
 
     private async Task<ChangeOutcome[]> RenewInLogAsync(long[] ids)
     {
-        long slowMs = _host.Clock.NowMs + LeaseReport.ResponseTimeMs;
+        long quickUntilMs = _host.Clock.NowMs + LeaseReport.ResponseTimeMs;
         ChangeOutcome outcome = await _store.WriteAsync(OwnCall, new RenewLeasesCommand(ids));
-        if (_host.Clock.NowMs < slowMs)
+        if (_host.Clock.NowMs < quickUntilMs)
         {
             _isTooSlow = false;
         }
@@ -258,6 +260,9 @@ internal sealed class LeaseService
     private async Task<Problem?[]> CatchUpAsync(long[] ids)
     {
         RefusalReason reason = await _host.StartedReplica.ConfirmReadAsync(_host.Clock.NowMs + QueryTimeoutMs);
+
+        // The first wait is short, so that a slow node can forward the renewal instead. Without a leader that would not
+        // help, so wait for the election.
         if (reason == RefusalReason.NoLeader)
         {
             reason = await _host.StartedReplica.ConfirmReadAsync(_store.DeadlineOf(OwnCall));

@@ -44,6 +44,7 @@ internal sealed class ClientLimits(ServerSettings settings, TimeProvider time) :
     /// <returns>Null if the client may send the request now.</returns>
     public Problem? TakeRequest(ClientId client)
     {
+        // Bytes are counted afterwards, by CountBytes. Asking for none only tests whether the client is over its limit.
         if (_bytes is not null && !Has(_bytes, client, permits: 0))
         {
             return new Problem(

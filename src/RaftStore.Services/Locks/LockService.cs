@@ -11,6 +11,11 @@ namespace RaftStore.Services.Locks;
 /// A claim is a key in a lock's queue; the first claim holds the lock. A retry shares its claim with the request that
 /// it repeats, which may still run on another node. One rule keeps the two from harming each other: a request that
 /// gives up deletes the claim only if no later request has asked for it.
+/// <para>
+/// A ticket is one request's share in a claim. Its request number is 0 if that request created the claim, and otherwise
+/// the log index at which it asked. A request joins the queue, waits for its turn, and leaves if it gives up. If the
+/// client names no lease, the request gets its own, which this service renews during the wait and revokes on leaving.
+/// </para>
 /// </remarks>
 internal sealed class LockService(
     ReplicaHost host,
@@ -54,6 +59,8 @@ internal sealed class LockService(
         }
 
         KvResult result = joined.Result;
+
+        // If the claim existed already, the result has one part, with the revision at which this request found it.
         long revision = result.Parts is [var repeated] ? repeated.Revision : result.Revision;
         LockTicket ticket = new(AcquireLockCommand.ClaimOf(result), AcquireLockCommand.RequestOf(result), revision);
         call.Audit?.Lease = ticket.Claim.Lease;
@@ -131,7 +138,9 @@ internal sealed class LockService(
 
             // The request joins the queue again if the lease that it renews has expired during an outage, or if another
             // request has deleted its key.
-            if (outcome.Problem != ClaimLost || isIdempotent || (request.Lease != 0 && !ticket.IsSuperseded))
+            bool joinsAgain =
+                outcome.Problem == ClaimLost && !isIdempotent && (request.Lease == 0 || ticket.IsSuperseded);
+            if (!joinsAgain)
             {
                 break;
             }
@@ -146,6 +155,7 @@ internal sealed class LockService(
     /// <returns>Null on success; otherwise the error.</returns>
     public async ValueTask<Problem?> ReleaseAsync(ServiceCallContext call, byte[] name, long token)
     {
+        // A holder with an owner got its lease together with the lock, so the release ends that lease too.
         ChangeOutcome released = await leases.EndAsync(call, new ReleaseLockCommand(name, token), view =>
             view.Locks.Holder(name) is { Owner: not null } holder ? holder.Lease : 0
         );
@@ -197,7 +207,8 @@ internal sealed class LockService(
         bool isRepeated = ticket.Request != 0;
         if (joined.IsHolder && (isRepeated || !caller.IsCancellationRequested))
         {
-            // A repeated request never releases the lock, because the earlier one may have returned it.
+            // A caller who has left gives the lock back below. But a repeated request never does, because the earlier
+            // one may have returned the lock to the client.
             return joined;
         }
 
@@ -285,6 +296,7 @@ internal sealed class LockService(
 
             if (isWoken)
             {
+                // The request was woken, but has not got the lock. The next wait may end at once too, so pause.
                 await host.DelayAsync(RetryMs, end.Token).SuppressThrowing();
             }
         }
@@ -395,6 +407,7 @@ internal sealed class LockService(
         ChangeOutcome left = await store.WriteAsync(call with { Caller = Caller.Cluster }, leave);
         if (left.Problem is not null)
         {
+            // A failed condition means that the key is not this request's to delete, so nothing is left to do.
             return left.Problem.Type == ProblemType.ConditionFailed;
         }
 

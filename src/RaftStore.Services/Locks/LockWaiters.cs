@@ -16,6 +16,8 @@ internal sealed class LockWaiters(ReplicaHost host, int maxStalenessMs)
     // The locks at the last check. While they are unchanged, no waiter needs to be checked again.
     private LockIndex? _seen;
     private SharedClaimsView? _seenShared;
+
+    /// <summary>True while the one task that follows the replica's state is running.</summary>
     private bool _isFollowing;
 
     /// <summary>Waits until a claim holds its lock or is gone, or until this node has fallen behind.</summary>
@@ -42,6 +44,7 @@ internal sealed class LockWaiters(ReplicaHost host, int maxStalenessMs)
             }
         }
 
+        // The node's clock may be set to run faster or slower than the machine's, which the timer uses.
         TimeSpan wait = TimeSpan.FromMilliseconds(
             Math.Clamp(Math.Ceiling(waitMs / host.Clock.Factor), 0, int.MaxValue)
         );
@@ -128,6 +131,8 @@ internal sealed class LockWaiters(ReplicaHost host, int maxStalenessMs)
         public bool TryWake(KvView view)
         {
             LockClaim claim = ticket.Claim;
+
+            // Note this while the claim exists. If it is deleted later, the request then knows that it may join again.
             if (view.Table<SharedClaimsView>().LastRequestOf(claim) > ticket.Request)
             {
                 ticket.IsSuperseded = true;

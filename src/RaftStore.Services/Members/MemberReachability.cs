@@ -90,6 +90,7 @@ internal sealed class MemberReachability(MemberHost host)
             return refused;
         }
 
+        // If both have the same address, the joining node has just responded there, so the replica is gone.
         bool isAlive = asking is not null && (await asking).Node is { } node && IsMember(node, replica.Id);
         return isAlive
             ? MemberProblems.Conflict(

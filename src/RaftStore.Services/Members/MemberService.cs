@@ -66,6 +66,11 @@ internal readonly record struct MemberChangeOutcome(
 /// <summary>
 /// Adds, moves, removes and promotes members, and transfers leadership, for every API. The node must be bootstrapped.
 /// </summary>
+/// <remarks>
+/// A member is added either by an operator, or by the new node itself when it joins. Only a join request has an
+/// instance, the id of the node's data directory. So an instance of 0 means an operator's request, or a member that no
+/// node has claimed yet. A different instance under a known name means that the old directory may be lost.
+/// </remarks>
 internal sealed class MemberService(MemberHost host, Authorizer permissions, ServerSettings settings)
 {
     private readonly MemberReachability _reachability = new(host);
@@ -133,6 +138,8 @@ internal sealed class MemberService(MemberHost host, Authorizer permissions, Ser
     )
     {
         Configuration members = Members;
+
+        // etcd's API adds a member by its address alone. The node that joins from that address claims and names it.
         if (
             added.Instance != 0
             && members.Members.FirstOrDefault(member => member.IsNameless && member.PeerAddress == added.Peer)
@@ -198,6 +205,8 @@ internal sealed class MemberService(MemberHost host, Authorizer permissions, Ser
         MemberChangeOutcome joined = await (
             rejoins ? RejoinAsync(call, added) : AddAsync(call, added, NodeId.None, force)
         );
+
+        // A spare must try again later, because the member that has its name or address may turn out to be dead.
         if (added.IsSpare && joined.Outcome.Result is AdminResult.NameOrAddressTaken or AdminResult.ClaimedByAnother)
         {
             return joined with { Problem = MemberProblems.NotDeadYet(joined.Members.Find(joined.Outcome.Member)) };
@@ -212,6 +221,9 @@ internal sealed class MemberService(MemberHost host, Authorizer permissions, Ser
     /// </summary>
     private async ValueTask<MemberChangeOutcome> RejoinAsync(ServiceCallContext call, NewMember added)
     {
+        bool IsLost(Member member) =>
+            member.Name == added.Name && member.PeerAddress == added.Peer && member.Instance != added.Instance;
+
         // Verify that the node at the member's address runs on the new data directory, not on the old one.
         Func<ValueTask<Problem?>> check = () => _reachability.CheckNewAsync(added);
         if (Members.Learners.FirstOrDefault(learner => learner.Instance != 0 && IsLost(learner)) is { } lost)
@@ -230,17 +242,18 @@ internal sealed class MemberService(MemberHost host, Authorizer permissions, Ser
                 : await ChangeAsync(call, successor.ToAddition(lost.Replaces), check);
         }
 
-        // The check proves that the voter's directory is lost, so its successor need not wait as a spare.
         Configuration members = Members;
-        return
+        if (
             members.Members.LastOrDefault(member => member.Name == added.Name) is { } voter
             && !members.IsLearner(voter.Id)
             && IsLost(voter)
-            ? await ChangeAsync(call, added.ToAddition(voter.Id) with { IsSpare = false }, check)
-            : await AddAsync(call, added, NodeId.None, force: false);
+        )
+        {
+            // The check proves that the voter's directory is lost, so its successor need not wait as a spare.
+            return await ChangeAsync(call, added.ToAddition(voter.Id) with { IsSpare = false }, check);
+        }
 
-        bool IsLost(Member member) =>
-            member.Name == added.Name && member.PeerAddress == added.Peer && member.Instance != added.Instance;
+        return await AddAsync(call, added, NodeId.None, force: false);
     }
 
     /// <summary>Changes a member's addresses. Pass null to leave an address unchanged.</summary>

@@ -178,6 +178,8 @@ internal sealed class NodeService(ReplicaHost host, ServerSettings settings)
     public async Task CatchUpAsync(CancellationToken cancellationToken)
     {
         await Machine.WaitUntilStartedAsync(cancellationToken);
+
+        // Any other refusal, such as a missing leader, ends the wait too, so that the node can serve stale reads.
         while (
             await ConfirmReadAsync(CatchUpTimeoutMs) is RefusalReason.Loading or RefusalReason.Overloaded
             || IsNewReadReplica

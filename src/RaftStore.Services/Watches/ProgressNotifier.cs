@@ -44,6 +44,8 @@ internal sealed class ProgressNotifier(
     private readonly int _ticksPerInterval = (intervalMs + MaxTickMs - 1) / MaxTickMs;
     private ITimer? _timer;
     private long _tick;
+
+    /// <summary>The revision that idle watches had reached at the previous tick.</summary>
     private long _latest;
 
     /// <summary>How many more watches may be notified before their interval is over.</summary>
@@ -95,6 +97,7 @@ internal sealed class ProgressNotifier(
             _latest = latest;
             for (LinkedListNode<ProgressSubscription>? node = _queue.First, next; node is not null; node = next)
             {
+                // Read the successor first, because this node may move to the end.
                 next = node.Next;
                 ProgressSubscription watch = node.Value;
                 bool hasWaited = _tick - watch.Queued.Tick >= _ticksPerInterval;
@@ -115,6 +118,7 @@ internal sealed class ProgressNotifier(
                     continue;
                 }
 
+                // An early notification is useless if an event has already told the client the latest revision.
                 if (hasWaited || watch.EventRevision < latest)
                 {
                     _earlyLeft -= hasWaited ? 0 : 1;

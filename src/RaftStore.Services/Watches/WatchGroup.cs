@@ -7,6 +7,10 @@ namespace RaftStore.Services.Watches;
 /// All watches that share one query. The group keeps a message until every watch has read it. Each change is looked up
 /// and encoded only once per group. A watch that falls too far behind reads from history instead. Thread-safe.
 /// </summary>
+/// <remarks>
+/// A message holds one revision's matching changes. A watch is woken only once: it then leaves the list of those that
+/// have caught up, and returns to it when it has read everything.
+/// </remarks>
 /// <param name="client">The account or address that opened the first watch.</param>
 /// <param name="after">The revision after which the group starts to collect messages.</param>
 /// <param name="backlog">Counts the messages that the group keeps.</param>
@@ -151,6 +155,7 @@ internal sealed class WatchGroup(WatchQuery query, object client, long after, Wa
                 return false;
             }
 
+            // Take as many messages as fit, but at least one, so that a large message reports the permit that it needs.
             ReadOnlySpan<WatchedRevision> rest = MessagesAfter(member.Value.Revision);
             int count = 0;
             long bytes = 0;
@@ -168,6 +173,8 @@ internal sealed class WatchGroup(WatchQuery query, object client, long after, Wa
 
             into.AddRange(rest[..count]);
             hasAll = count == rest.Length;
+
+            // A member that is in no list is not yet among those that have caught up.
             if (hasAll && member.List is null)
             {
                 _caughtUp.AddLast(member);

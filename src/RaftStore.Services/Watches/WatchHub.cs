@@ -21,6 +21,15 @@ internal enum WatchStallReason
 /// Dispatches each new change in the store to the groups that watch the changed key. The hub runs only while at least
 /// one watch is open. Thread-safe.
 /// </summary>
+/// <remarks>
+/// Watches with the same query share a group. One task follows the store. It waits for a new revision, copies the
+/// changes of watched keys, builds one message per group and revision, publishes the messages, and advances
+/// <see cref="Seen"/>. The messages that some watch has not read yet are the backlog.
+/// <para>
+/// When time or memory runs short, the hub restarts or trims a group instead of waiting. The group's watches then
+/// read the missing changes from the store's history.
+/// </para>
+/// </remarks>
 /// <param name="maxStalenessMs">
 /// Watches count as stalled if the node's state may be older than this many milliseconds.
 /// </param>
@@ -84,6 +93,8 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
 
     /// <summary>The groups that the last dispatch has woken.</summary>
     private readonly HashSet<WatchGroup> _notified = [];
+
+    /// <summary>The listeners of <see cref="WakeAfterDispatch"/>.</summary>
     private readonly HashSet<IWatchListener> _afterDispatch = [];
 
     /// <summary>The groups that are out of the index until the current dispatch ends.</summary>
@@ -117,11 +128,16 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
     /// </summary>
     private KvReader? _unseen;
     private long _seen;
+
+    /// <summary>The <see cref="RevisionLead"/> at the last dispatch. If it grows, the revision was bumped.</summary>
     private long _revisionLead;
+
     private int _watches;
     private int _watchesWithPrevious;
     private bool _isFollowing;
     private long _nextCheckMs;
+
+    /// <summary>The node's total apply time at the last check. If it has grown, the node is applying entries.</summary>
     private long _checkedApplyTimeUs;
 
     /// <summary>What the previous check found; see <see cref="Stall"/>.</summary>
@@ -173,6 +189,7 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
         {
             if (!_isFollowing)
             {
+                // The hub was idle, so it starts afresh at the current revision.
                 _suspected = WatchStallReason.None;
                 _stall = WatchStallReason.None;
                 _unseen = host.StartedReplica.OpenReader(ReaderKind.Node);
@@ -288,6 +305,7 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
                 Follow(reader);
             }
 
+            // Move the pin forward: compacted changes that have now been dispatched may be freed.
             _unseen?.Dispose();
             _unseen = reader?.KeepChangesAfter(reader.View.FirstChange - 1);
             CheckStall(replica.Status, replica.Counters.ApplyTimeUs);
@@ -310,6 +328,7 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
             return;
         }
 
+        // A busy hub calls this after each dispatch, but the two checks that report a stall must be some time apart.
         _nextCheckMs = nowMs + (CheckMs / 2);
         long allowedMs = maxStalenessMs * (applyTimeUs > _checkedApplyTimeUs ? ApplyingFactor : 1);
         _checkedApplyTimeUs = applyTimeUs;
@@ -352,6 +371,9 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
         {
             _lastRevision = reader.View.Revision;
             _matches = 0;
+
+            // Copy runs under the store's lock, and Dispatch outside it. A revision is published when the next one
+            // begins, so the last one is published here.
             reader.VisitChanges(_seen, Copy, Dispatch);
             Publish();
             _deferred.ForEach(_index.Add);
@@ -479,6 +501,7 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
         }
     }
 
+    /// <summary>Counts a copy of a change towards the memory of the current revision's messages.</summary>
     private WatchedChange Charge(WatchedChange change)
     {
         _openBytes += WatchedChange.MemoryOf(1, change.Bytes);
@@ -505,6 +528,8 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
         }
 
         _openMessages.Clear();
+
+        // Forget the largest revision if the backlog was within its limit before this one.
         _largestBytes = Math.Max(beforeBytes > _maxBacklogBytes ? _largestBytes : 0, _backlog.Bytes - beforeBytes);
         if (_backlog.Bytes - _largestBytes > _maxBacklogBytes)
         {

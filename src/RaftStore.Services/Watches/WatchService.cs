@@ -77,6 +77,7 @@ internal sealed partial class WatchService(
             return (null, unlogged);
         }
 
+        // With a start revision, the read below is stale. But the caller's permissions should be the newest.
         if (after is not null && owner is null && call.Caller.IsAuthenticated)
         {
             await TryCatchUpAsync();

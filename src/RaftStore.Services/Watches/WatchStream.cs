@@ -23,6 +23,12 @@ internal interface IWatchListener
 /// <remarks>
 /// The caller sets a <see cref="Listener"/> and reads once, and again whenever it is woken. An idle stream has no task
 /// and no timer.
+/// <para>
+/// Normally the stream takes new changes from its <see cref="WatchGroup"/>. If the group no longer has the next ones,
+/// it reads the store's history in pieces until it has caught up. Either way, it first needs a memory permit for the
+/// messages, which it holds until the caller releases them. So <see cref="Revision"/>, up to which it has read, runs
+/// ahead of the revision that the caller has handled.
+/// </para>
 /// </remarks>
 internal sealed class WatchStream : IDisposable
 {
@@ -157,6 +163,7 @@ internal sealed class WatchStream : IDisposable
             return false;
         }
 
+        // The read may find that the watch has fallen behind its group, and set ReadsHistory.
         NextRead next = Read(into, mayReadHistory: false, out long neededBytes);
         if (ReadsHistory || neededBytes > 0)
         {
@@ -358,6 +365,8 @@ internal sealed class WatchStream : IDisposable
         CheckPermissions(view);
         long before = Revision;
         neededBytes = ReadPiece(reader, into);
+
+        // Pause only if the read has made no progress although there is more history.
         return Revision > before || Revision == view.Revision ? NextRead.Now : NextRead.AfterPause;
     }
 
@@ -367,12 +376,14 @@ internal sealed class WatchStream : IDisposable
     {
         // Halve the piece until it fits, because clients that never read may hold most of the memory.
         long neededBytes = Math.Min(Owner.PieceBytes, Memory.CapacityBytes / 4);
-        for (; !TryReserve(neededBytes); neededBytes /= 2)
+        while (!TryReserve(neededBytes))
         {
             if (neededBytes <= MemoryBudget.FreeBytes)
             {
                 return neededBytes;
             }
+
+            neededBytes /= 2;
         }
 
         try
@@ -388,6 +399,7 @@ internal sealed class WatchStream : IDisposable
         }
 
         _permit.ShrinkTo(into.Sum(message => message.MemoryBytes));
+
         // If the next revision, Revision + 1, can never fit into memory, the client must resume after it.
         ResumeAt = neededBytes > Memory.MaxPermitBytes ? Math.Max(Revision + 2, reader.View.WatchableRevision) : 0;
         return neededBytes;

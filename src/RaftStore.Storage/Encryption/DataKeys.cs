@@ -130,6 +130,8 @@ public sealed class DataKeys
         }
 
         string text = Encoding.ASCII.GetString(line);
+
+        // KeyFile lets through 32 bytes in base64, which end with '=', or 64 or more hexadecimal digits.
         if (text.EndsWith('='))
         {
             return Convert.FromBase64String(text);

@@ -81,6 +81,8 @@ public sealed class EncryptedFile : ChunkedFile, IFile
             offsetBytes <= LengthBytes,
             $"a write at {offsetBytes} would leave a gap in an encrypted file of {LengthBytes} bytes"
         );
+
+        // A new file gets its header with its first write.
         if (LengthBytes == 0)
         {
             _file.Write(0, _header);

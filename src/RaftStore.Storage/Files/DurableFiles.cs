@@ -21,8 +21,9 @@ internal static class DurableFiles
     /// </summary>
     internal static void CreateDirectory(IFileSystem files, string path)
     {
+        // The parent is null for the root, and empty for a relative path with only one part.
         string? parent = Path.GetDirectoryName(path);
-        string holder = parent switch
+        string directoryToSync = parent switch
         {
             null => "/",
             "" => ".",
@@ -34,7 +35,7 @@ internal static class DurableFiles
         }
 
         files.CreateDirectory(path);
-        files.SyncDirectory(holder);
+        files.SyncDirectory(directoryToSync);
     }
 
     /// <summary>

@@ -11,6 +11,18 @@ public sealed record FileLoss(string Path, string? Obstacle);
 /// <see cref="Check"/> writes it again. An operation on a path first makes sure that the path is still the node's own,
 /// and waits while it is not. Thread-safe.
 /// </summary>
+/// <remarks>
+/// <para>
+/// A file is <i>held</i> while this class keeps it open. A held file, a directory or the lock file is <i>lost</i> if
+/// its path no longer leads to it. <see cref="Check"/> then sets <see cref="Loss"/>, and each call tries to repair the
+/// loss. A repair takes the lock again, creates the marker file, copies the lost files back from their open
+/// descriptors, and deletes the marker. While the marker exists, no node starts from the directory.
+/// </para>
+/// <para>
+/// Whatever stops a repair, such as a missing volume or a full disk, is an <i>obstacle</i>. The loss lasts until a
+/// repair succeeds.
+/// </para>
+/// </remarks>
 public sealed class GuardedFileSystem : IFileSystem, IDisposable
 {
     private const string ForeignSuffix = ".foreign";
@@ -129,6 +141,7 @@ public sealed class GuardedFileSystem : IFileSystem, IDisposable
         {
             lock (_gate)
             {
+                // A writer always opens the held file again, because it may be held only for reading so far.
                 HeldFile held = _held.GetValueOrDefault(path) ?? new HeldFile(_files);
                 if (mode != FileOpenMode.Read || !_held.ContainsKey(path))
                 {
@@ -269,6 +282,9 @@ public sealed class GuardedFileSystem : IFileSystem, IDisposable
             return true;
         });
 
+    /// <summary>
+    /// Runs an operation on a path once no file is lost, and once more if the path vanishes meanwhile.
+    /// </summary>
     private T Run<T>(string path, Func<T> operation)
     {
         WaitUntilInPlace(path);
@@ -388,6 +404,7 @@ public sealed class GuardedFileSystem : IFileSystem, IDisposable
 
         foreach ((string directory, FileId? id) in _subdirectories)
         {
+            // A missing subdirectory would be created again on the root's volume.
             if ((IdAt(directory) ?? _rootId)?.Device != id?.Device)
             {
                 return $"the volume of {directory} is no longer mounted there";
@@ -423,7 +440,8 @@ public sealed class GuardedFileSystem : IFileSystem, IDisposable
             SetAsideForeignFiles(directory);
         }
 
-        // With the small files in place, raftstore recover can read whatever else is back at a crash.
+        // The smallest files come first. With them in place, raftstore recover can read whatever else is back at a
+        // crash.
         foreach ((string path, HeldFile file) in _held.OrderBy(held => held.Value.LengthBytes))
         {
             if (!file.IsAt(path) && file.Rewrite(path, () => Interlocked.Increment(ref _copiedPieces)) is { } obstacle)

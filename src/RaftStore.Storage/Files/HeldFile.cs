@@ -17,7 +17,13 @@ internal sealed class HeldFile(IFileSystem files) : IFile
     private readonly Lock _gate = new();
     private IFile? _file;
     private FileId? _id;
+
+    /// <summary>
+    /// The length that this node has given the file. A shorter file was truncated by another program.
+    /// </summary>
     private long _minLengthBytes;
+
+    /// <summary>Never becomes false again, because a later write may restore the length, but not the content.</summary>
     private bool _wasTruncated;
 
     /// <inheritdoc/>

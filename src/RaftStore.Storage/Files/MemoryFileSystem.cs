@@ -8,7 +8,10 @@ public sealed class MemoryFileSystem : IFileSystem
 {
     private readonly Lock _gate = new();
 
-    /// <summary>Files and directories by path. The value is null for a directory.</summary>
+    /// <summary>
+    /// Files and directories by path. The value is null for a directory. Paths have no trailing slash, so the root is
+    /// the empty string.
+    /// </summary>
     private readonly SortedDictionary<string, FileContent?> _entries = new(StringComparer.Ordinal)
     {
         [""] = null,
@@ -220,8 +223,10 @@ public sealed class MemoryFileSystem : IFileSystem
 
         public void Write(long offsetBytes, ReadOnlySpan<byte> source)
         {
+            // Only the bytes up to the last one that is not zero need memory.
             long neededBytes = offsetBytes + source.LastIndexOfAnyExcept((byte)0) + 1;
-            if (neededBytes > offsetBytes && neededBytes > _start.Length)
+            bool hasNonZeroBytes = neededBytes > offsetBytes;
+            if (hasNonZeroBytes && neededBytes > _start.Length)
             {
                 Array.Resize(ref _start, (int)Math.Max(neededBytes, Math.Min(2L * _start.Length, Array.MaxLength)));
             }

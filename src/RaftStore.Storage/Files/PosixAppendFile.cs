@@ -19,8 +19,8 @@ internal sealed partial class PosixAppendFile : IAppendFile
     private const int BrokenPipe = 32; // EPIPE
 
     /// <summary>
-    /// A disk with less room counts as full. The last block of a file may still take a few lines when the disk has no
-    /// others.
+    /// A disk with less room counts as full. A successful write proves nothing, because the last block of a file may
+    /// still take a few lines when the disk has no free block.
     /// </summary>
     private const long MinFreeBytes = 64 << 10;
 
@@ -90,6 +90,7 @@ internal sealed partial class PosixAppendFile : IAppendFile
         }
         else if (Write(_descriptor, [], 0) < 0 && !ShouldRepeat())
         {
+            // An empty write adds nothing, but it fails if the descriptor takes no writes at all.
             throw Failure(Marshal.GetLastPInvokeError());
         }
     }

@@ -45,6 +45,8 @@ public sealed class SnapshotEncoder : IBufferWriter<byte>, IDisposable
         _hash = hasSha256 ? IncrementalHash.CreateHash(HashAlgorithmName.SHA256) : null;
         _sink = sink;
         byte[] header = SnapshotFormat.EncodeHeader(cluster, metadata);
+
+        // The header ends with its checksum.
         _chain = BinaryPrimitives.ReadUInt32LittleEndian(header.AsSpan(header.Length - sizeof(uint)));
         Write(header);
     }
@@ -114,6 +116,8 @@ public sealed class SnapshotEncoder : IBufferWriter<byte>, IDisposable
         Write(block);
         _blockCount++;
         _contentBytes += count;
+
+        // Move the bytes that did not fit into this block to the start of the next one.
         _bufferedBytes -= count;
         _buffer.AsSpan(block.Length, _bufferedBytes).CopyTo(_buffer.AsSpan(SnapshotFormat.BlockHeaderBytes));
     }

@@ -12,11 +12,18 @@ namespace RaftStore.Storage.Snapshots;
 /// </remarks>
 public sealed class SnapshotFileReader : IDisposable
 {
+    // Offsets in the trailer, for error messages; see SnapshotFormat.
+    private const int BlockCountOffset = 8;
+    private const int HashOffset = 24;
+
     private readonly IReadableFile _file;
     private readonly string _path;
     private readonly Action? _onClose;
     private readonly Action? _onVerified;
+
+    /// <summary>The SHA-256 of the bytes read so far; null unless the file is read as a backup.</summary>
     private readonly IncrementalHash? _hash;
+
     private readonly byte[] _block = ArrayPool<byte>.Shared.Rent(
         SnapshotFormat.BlockHeaderBytes + SnapshotFormat.MaxBlockBytes
     );
@@ -53,6 +60,7 @@ public sealed class SnapshotFileReader : IDisposable
         _onVerified = onVerified;
         try
         {
+            // In a backup that etcdctl has saved, the snapshot is only a part of the file.
             (long start, long end) = EmbeddedSnapshot.Find(file);
             Metadata = SnapshotFormat.ReadHeader(
                 file,
@@ -147,7 +155,13 @@ public sealed class SnapshotFileReader : IDisposable
 
     private void HashHeader(long start, int headerBytes)
     {
-        for (int done = 0; _hash is not null && done < headerBytes; )
+        if (_hash is null)
+        {
+            return;
+        }
+
+        int done = 0;
+        while (done < headerBytes)
         {
             int count = _file.Read(start + done, _block.AsSpan(0, Math.Min(_block.Length, headerBytes - done)));
             if (count == 0)
@@ -174,7 +188,7 @@ public sealed class SnapshotFileReader : IDisposable
         {
             throw SnapshotFormat.Damaged(
                 _path,
-                _trailerStart + 8,
+                _trailerStart + BlockCountOffset,
                 $"it has {_blocks} blocks, but claims {expectedBlocks}"
             );
         }
@@ -187,7 +201,11 @@ public sealed class SnapshotFileReader : IDisposable
             && !expectedHash.SequenceEqual(_hash.GetCurrentHash())
         )
         {
-            throw SnapshotFormat.Damaged(_path, _trailerStart + 24, "the checksum of the whole file does not match");
+            throw SnapshotFormat.Damaged(
+                _path,
+                _trailerStart + HashOffset,
+                "the checksum of the whole file does not match"
+            );
         }
 
         _onVerified?.Invoke();

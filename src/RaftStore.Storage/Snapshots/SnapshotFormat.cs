@@ -198,6 +198,9 @@ internal static class SnapshotFormat
 
         long blockCount = BinaryPrimitives.ReadInt64LittleEndian(trailer[8..]);
         long contentBytes = BinaryPrimitives.ReadInt64LittleEndian(trailer[16..]);
+
+        // The blocks must fill the space between header and trailer exactly, and none is empty. The division keeps the
+        // multiplication after it from overflowing.
         long space = offset - headerEnd;
         if (
             blockCount < 0

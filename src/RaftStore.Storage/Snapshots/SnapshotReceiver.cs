@@ -29,9 +29,9 @@ internal sealed class SnapshotReceiver : IDisposable
     internal SnapshotMetadata Metadata { get; }
 
     /// <summary>
-    /// How many bytes of the file have been received without a gap. Bytes received before a restart are not counted
-    /// until they have been rewritten to disk. Each arriving chunk makes the receiver rewrite part of the data from
-    /// before the restart.
+    /// How many bytes of the file have been received without a gap. Bytes received before a restart count only once
+    /// they have been written again, because they may be in the page cache without ever having reached the disk. Each
+    /// arriving chunk makes the receiver rewrite a part of them.
     /// </summary>
     internal long HeldBytes => _file.WrittenBytes;
 

@@ -8,6 +8,17 @@ namespace RaftStore.Storage.Snapshots;
 /// The snapshots of a data directory. A file counts as a snapshot only under its final name. The file is written,
 /// verified and synced, then renamed, and then the directory is synced. Not thread-safe.
 /// </summary>
+/// <remarks>
+/// <para>
+/// A snapshot comes from one of two sources. This node writes its own with <see cref="Create"/>. A leader's snapshot
+/// arrives through <see cref="Receive"/>, is verified by reading it from <see cref="OpenReceived"/>, and is kept by
+/// <see cref="CompleteReceived"/>. Both ways use a temporary file, and end in <see cref="Publish"/>.
+/// </para>
+/// <para>
+/// A complete snapshot is read with <see cref="OpenContent"/> to load it, or with <see cref="ReadRaw"/> to send it to a
+/// follower. It stays until a newer one exists and <see cref="DeleteOlder"/> finds it unused.
+/// </para>
+/// </remarks>
 public sealed class SnapshotStore
 {
     /// <summary>How many files stay open for sending: one for each follower in a five-node cluster.</summary>
@@ -26,7 +37,9 @@ public sealed class SnapshotStore
     /// <summary>One file name for each open reader. These files must not be deleted.</summary>
     private readonly List<string> _reading = [];
 
+    /// <summary>The files that <see cref="ReadRaw"/> keeps open, in the order they were opened.</summary>
     private readonly List<(SnapshotFile Snapshot, IFile File)> _sending = [];
+
     private SnapshotReceiver? _receiver;
 
     private SnapshotStore(IFileSystem files, string directory, ClusterId cluster, DataKeys keys)
@@ -95,6 +108,7 @@ public sealed class SnapshotStore
             DurableFiles.CreateDirectory(_files, _directory);
         }
 
+        // A resumed file keeps its key, so it can be resumed only if that is still the current one.
         string received = PathOf(SnapshotReceiver.Name);
         bool canResume = _files.FileExists(received) && EncryptedFile.KeyOf(_files, received) == _keys.Current;
         DurableFiles.DeleteTemporaries(_files, _directory, kept: canResume ? SnapshotReceiver.Name : null);
@@ -246,6 +260,8 @@ public sealed class SnapshotStore
         SnapshotFileReader reader = new(OpenForReading(path), path, _cluster, onClose: null, onVerified: () =>
             receiver.IsVerified = true
         );
+
+        // Comparing the encoded headers compares the last entry, the cluster time and the whole configuration.
         if (
             SnapshotFormat
                 .EncodeHeader(_cluster, reader.Metadata)
@@ -299,6 +315,8 @@ public sealed class SnapshotStore
     /// <summary>How many more free bytes are needed to receive a snapshot; 0 or less if the snapshot fits.</summary>
     public long MissingBytes(SnapshotMetadata metadata)
     {
+        // A partly received file, even from an earlier process, is either continued or deleted. So its space counts as
+        // available.
         long heldBytes = _receiver?.HeldBytes ?? 0;
         if (_receiver is null && _files.FileExists(PathOf(SnapshotReceiver.Name)))
         {
@@ -350,11 +368,13 @@ public sealed class SnapshotStore
                 return same;
             }
 
+            // The existing file is damaged or has an old key, so the rename below replaces it.
             _snapshots.Remove(same);
             CloseIfSending(name);
         }
 
-        if (temporaryName != SnapshotReceiver.Name && _receiver?.IsUsefulAfter(metadata) != true)
+        bool isOwnSnapshot = temporaryName != SnapshotReceiver.Name;
+        if (isOwnSnapshot && (_receiver is null || !_receiver.IsUsefulAfter(metadata)))
         {
             // Discard any partly received snapshot: its sender has given up, or this node no longer needs it.
             DropReceived();

@@ -15,7 +15,7 @@ public readonly record struct Checkpoint(EntryId Entry, UInt128 StateHash);
 /// which is still valid.
 /// </summary>
 /// <remarks>
-/// The payload of a slot:
+/// This is a <see cref="DoubleBufferedFile"/>, which keeps two copies (slots) of the value. The payload of a slot:
 /// <code>
 ///  0  i64   index
 ///  8  i64   term

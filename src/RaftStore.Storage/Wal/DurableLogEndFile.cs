@@ -15,7 +15,7 @@ internal readonly record struct DurableLogEnd(LogPosition Position, uint Chain, 
 /// A bad record before the durable end is bit rot, never a torn write.
 /// </summary>
 /// <remarks>
-/// The payload of a slot:
+/// This is a <see cref="DoubleBufferedFile"/>, which keeps two copies (slots) of the value. The payload of a slot:
 /// <code>
 ///  0  u64  segment
 ///  8  u64  offset in bytes
@@ -66,9 +66,8 @@ internal sealed class DurableLogEndFile : IDisposable
 
     /// <summary>Opens the file.</summary>
     /// <exception cref="DataDirectoryException">
-    /// The file holds an invalid value, or both slots are damaged. A crash cannot invalidate the file or damage both
-    /// slots. The slots are in separate sectors and are written alternately. Both slots are written and synced before
-    /// the log gets its first segment.
+    /// The file holds an invalid value, or both slots are damaged. No crash can cause that: the slots are in separate
+    /// sectors, are written alternately, and were both synced before the log got its first segment.
     /// </exception>
     internal static DurableLogEndFile Open(IFileSystem files, string directory, ClusterId cluster)
     {

@@ -12,6 +12,8 @@ namespace RaftStore.Storage.Wal;
 internal sealed class LogMetadata(EntryId before, long markStepBytes)
 {
     private readonly List<(long FirstIndex, long Term)> _terms = [];
+
+    /// <summary>The marks, oldest first: an index, and how many bytes had ever been appended up to it.</summary>
     private readonly List<(long LastIndex, long TotalBytes)> _marks = [];
 
     // Running totals: all bytes ever appended, those that were purged, and those that a snapshot covers.
@@ -133,6 +135,8 @@ internal sealed class LogMetadata(EntryId before, long markStepBytes)
 
         Changes++;
         Base = index >= Last.Index ? Last : IdAt(index);
+
+        // Keep the run that holds the first remaining entry, and all later ones.
         int purgedRuns = _terms.FindLastIndex(run => run.FirstIndex <= Base.Index + 1);
         if (purgedRuns > 0)
         {

@@ -51,6 +51,8 @@ public sealed class LogReader
     /// </summary>
     internal void Follow(LogMetadata extent, List<LogSegment> segments, uint epoch)
     {
+        // Most syncs change neither the segments nor the terms, and need no new map. Segments are numbered without
+        // gaps, so their count and the last number identify them.
         ImmutableArray<(long Sequence, long BeforeIndex)> known = _map.Segments;
         bool isSame = known.Length == segments.Count && (known.IsEmpty || known[^1].Sequence == segments[^1].Sequence);
         if (!isSame || _followedChanges != extent.Changes)
@@ -114,8 +116,13 @@ public sealed class LogReader
     private sealed class EntryBatchCollector(LogReader log, SegmentMap map, EntryId last, long upTo, int maxBytes)
     {
         private readonly List<EntryBatch> _batches = [];
+
+        /// <summary>The entry before the first collected batch.</summary>
         private EntryId _before = last;
+
+        /// <summary>The last collected entry. The next batch must continue from it.</summary>
         private EntryId _last = last;
+
         private long _bytes;
         private RecordCursor _cursor;
 
@@ -138,6 +145,7 @@ public sealed class LogReader
                 );
             }
 
+            // Batches are returned whole, and the first one may begin with entries that were purged.
             if (_before.Index < map.Base.Index)
             {
                 return null;
@@ -174,6 +182,8 @@ public sealed class LogReader
                 );
                 if (found != RecordScanResult.Record)
                 {
+                    // This looks like the end of the segment. If it is damage instead, Begin notices that in the next
+                    // segment's header.
                     if (!isLast)
                     {
                         return false;
@@ -186,9 +196,13 @@ public sealed class LogReader
                 }
 
                 // A batch whose term differs from the map's was truncated later, and is skipped.
-                if (record.Batch is EntryBatch batch && map.TermAt(batch.LastIndex) == batch.Term && !TryTake(batch))
+                if (record.Batch is EntryBatch batch && map.TermAt(batch.LastIndex) == batch.Term)
                 {
-                    return true;
+                    bool isTaken = TryTake(batch);
+                    if (!isTaken)
+                    {
+                        return true;
+                    }
                 }
 
                 _cursor = new RecordCursor(

@@ -1,11 +1,16 @@
 namespace RaftStore.Storage.Wal;
 
 /// <summary>Reconstructs a log in memory by replaying its records in order.</summary>
+/// <remarks>
+/// A later record may truncate a batch, so batches wait here until they are known to be committed. Then
+/// <see cref="Deliver"/> passes them to the caller, so that a long log need not fit in memory.
+/// </remarks>
 internal sealed class LogReplay
 {
     private readonly long _maxTerm;
 
-    // Batches that may still be truncated, or were not delivered.
+    // Batches that may still be truncated, or were not delivered. Only the last id is kept of a batch that the caller
+    // does not need, such as one that the snapshot covers.
     private readonly List<(EntryId Last, EntryBatch? Batch)> _entries = [];
 
     /// <summary>True once delivery has reached the batch that ends in the snapshot's last entry.</summary>
@@ -24,6 +29,7 @@ internal sealed class LogReplay
         Extent = new LogMetadata(before, markStepBytes);
     }
 
+    /// <summary>Where the replayed log begins and ends, and the terms in between.</summary>
     internal LogMetadata Extent { get; }
 
     /// <summary>The last entry delivered to the sink; (0, 0) before the first delivery and after a reset.</summary>
@@ -119,6 +125,8 @@ internal sealed class LogReplay
             {
                 if (!_hasPassedSnapshot && Extent.Base != snapshot)
                 {
+                    // The log neither holds the snapshot's last entry nor begins after it, so it may be one that the
+                    // snapshot has replaced.
                     break;
                 }
 

@@ -32,6 +32,7 @@ public sealed class LogSalvage
     /// <summary>The checksum that the next record must be chained to; null until a record has been taken.</summary>
     private uint? _chain;
 
+    /// <summary>The epoch of the last record that was taken: how many times the log had been opened.</summary>
     private uint _epoch;
 
     /// <summary>The position after the last record or segment header that was taken.</summary>
@@ -183,6 +184,7 @@ public sealed class LogSalvage
             !SegmentHeader.TryDecode(reader.Peek(0, SegmentHeader.Bytes), out SegmentHeader header, out uint crc, out _)
         )
         {
+            // The records behind a damaged header may be intact, and may begin a new chain.
             return true;
         }
 
@@ -226,7 +228,10 @@ public sealed class LogSalvage
             _ => record.EntryId.Index <= _snapshot.Index && _replay.Reset(record.EntryId) is null,
         };
 
-    /// <summary>Restarts the replay at a batch after damage, if the snapshot covers all earlier entries.</summary>
+    /// <summary>
+    /// Restarts the replay at a batch after damage, if the snapshot covers all earlier entries. It is too late for that
+    /// once entries after the snapshot have been delivered.
+    /// </summary>
     private bool TryBeginChain(ScannedRecord record)
     {
         long beforeIndex = record.Entries.FirstIndex - 1;

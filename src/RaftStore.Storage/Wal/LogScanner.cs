@@ -77,6 +77,19 @@ internal readonly record struct CachedLogScan(ScannedLog Log, Func<string, long,
 /// position without a valid record, <see cref="WalRecoveryTable"/> decides whether the log is intact. Nothing on the
 /// disk is changed.
 /// </summary>
+/// <remarks>
+/// <para>
+/// Each record includes the checksum of the one before it, which makes the <i>chain</i>. The <i>durable end</i> is the
+/// position up to which the log is known to have been synced. A chain that breaks before it is corrupt, and one that
+/// breaks later is only a torn write. The recorded durable end may be stale after a power failure, so intact records
+/// and segment headers beyond a break also count as evidence of what was synced.
+/// </para>
+/// <para>
+/// A scan finds the segments in use, follows the chain through them, checks that it has passed the durable end, and
+/// then examines the unused files. Only the simulator, which reads the same log again and again, resumes an earlier
+/// scan (<see cref="CachedLogScan"/>).
+/// </para>
+/// </remarks>
 internal sealed class LogScanner
 {
     /// <summary>How many bytes of a spare file are searched for evidence that the file was in use.</summary>
@@ -112,6 +125,8 @@ internal sealed class LogScanner
         _wantedAfter = wantedAfter;
         _replayBuffer = replayBuffer;
         _sequences = WalDirectory.ListSegments(files, directory);
+
+        // Only a log that was never synced has offset 0. It has no durable end to reach.
         _passedDurableEnd = durable.Position.OffsetBytes == 0;
     }
 
@@ -139,10 +154,10 @@ internal sealed class LogScanner
     )
     {
         LogScanner scanner = new(files, directory, cluster, durable, wantedAfter, replayBuffer, keys ?? DataKeys.None);
-        List<(long Sequence, SegmentHeader Header, uint Crc)> started = scanner.FindSegmentsInUse();
+        List<(long Sequence, SegmentHeader Header, uint Crc)> inUse = scanner.FindSegmentsInUse();
         ScannedLog log;
         int scanned = 0;
-        if (earlier is { } known && !scanner.CanResume(known, started, maxTerm))
+        if (earlier is { } known && !scanner.CanResume(known, inUse, maxTerm))
         {
             earlier = null;
         }
@@ -151,7 +166,7 @@ internal sealed class LogScanner
         {
             log = same.Log;
             scanned = log.Segments.Count;
-            SegmentHeader? next = scanned < started.Count ? started[scanned].Header : null;
+            SegmentHeader? next = scanned < inUse.Count ? inUse[scanned].Header : null;
             scanner.Resume(log, next);
         }
         else
@@ -159,7 +174,7 @@ internal sealed class LogScanner
             log = new ScannedLog
             {
                 Replay = new LogReplay(
-                    started.Count > 0 ? started[0].Header.Before : EntryId.Zero,
+                    inUse.Count > 0 ? inUse[0].Header.Before : EntryId.Zero,
                     maxTerm,
                     markStepBytes
                 ),
@@ -168,17 +183,17 @@ internal sealed class LogScanner
             };
         }
 
-        for (int i = scanned; i < started.Count; i++)
+        for (int i = scanned; i < inUse.Count; i++)
         {
-            SegmentHeader? next = i + 1 < started.Count ? started[i + 1].Header : null;
-            replayBuffer?.BeginSegment(i + 1, started.Count);
-            scanner.ScanSegment(log, started[i].Header, started[i].Crc, next);
+            SegmentHeader? next = i + 1 < inUse.Count ? inUse[i + 1].Header : null;
+            replayBuffer?.BeginSegment(i + 1, inUse.Count);
+            scanner.ScanSegment(log, inUse[i].Header, inUse[i].Crc, next);
         }
 
         replayBuffer?.Push(log);
         scanner.CheckDurableEndReached(log);
-        long first = started.Count > 0 ? started[0].Sequence : 0;
-        long last = started.Count > 0 ? started[^1].Sequence : 0;
+        long first = inUse.Count > 0 ? inUse[0].Sequence : 0;
+        long last = inUse.Count > 0 ? inUse[^1].Sequence : 0;
         log.Leftovers.AddRange(scanner._sequences.Where(sequence => sequence < first));
         log.Spares.AddRange(scanner._sequences.Where(sequence => sequence > last));
         scanner.CheckSpares(log, earlier);
@@ -216,7 +231,8 @@ internal sealed class LogScanner
             run.Add((sequence, found.Header, found.Crc));
         }
 
-        // A segment is started only after the previous segment is fully durable, including its header.
+        // A segment is started only after the previous segment is fully durable, including its header. So a valid
+        // header beyond the run proves that the segment right after the run is damaged or missing.
         long last = run.Count > 0 ? run[^1].Sequence : anchor - 1;
         foreach (long sequence in _sequences.Where(sequence => sequence > last))
         {
@@ -235,6 +251,10 @@ internal sealed class LogScanner
         return run;
     }
 
+    /// <summary>
+    /// Null if the file is missing, or has no intact header of its own. A recycled spare still has the header of its
+    /// old sequence number.
+    /// </summary>
     private (SegmentHeader Header, uint Crc)? ReadHeader(long sequence)
     {
         if (!_sequences.Contains(sequence))
@@ -316,7 +336,7 @@ internal sealed class LogScanner
     /// </summary>
     private bool CanResume(
         CachedLogScan earlier,
-        List<(long Sequence, SegmentHeader Header, uint Crc)> started,
+        List<(long Sequence, SegmentHeader Header, uint Crc)> inUse,
         long maxTerm
     )
     {
@@ -324,7 +344,7 @@ internal sealed class LogScanner
         (DurableLogEnd durable, long term) = earlier.Log.ReadBy;
         bool isDurableEndCompatible =
             durable.Epoch == _durable.Epoch && (durable == _durable || _durable.Position >= earlier.Log.End);
-        if (segments.Count == 0 || segments.Count > started.Count || term != maxTerm || !isDurableEndCompatible)
+        if (segments.Count == 0 || segments.Count > inUse.Count || term != maxTerm || !isDurableEndCompatible)
         {
             return false;
         }
@@ -335,7 +355,7 @@ internal sealed class LogScanner
             // that was already scanned must be unchanged, because this scan reads the rest.
             long readBytes = i + 1 < segments.Count ? long.MaxValue : earlier.Log.End.OffsetBytes;
             if (
-                segments[i].Sequence != started[i].Sequence
+                segments[i].Sequence != inUse[i].Sequence
                 || !earlier.IsUnchanged(WalDirectory.SegmentPath(_directory, segments[i].Sequence), readBytes)
             )
             {
@@ -409,6 +429,7 @@ internal sealed class LogScanner
         }
         else
         {
+            // A truncation or a reset also removes entries from earlier segments.
             foreach (LogSegment earlier in log.Segments)
             {
                 earlier.LastIndex = Math.Min(earlier.LastIndex, replay.Extent.Last.Index);
@@ -458,6 +479,9 @@ internal sealed class LogScanner
         }
     }
 
+    /// <summary>
+    /// The length of the torn write. The search finds only intact headers, so a damaged one is counted here.
+    /// </summary>
     private static long TornBytes(SegmentReader reader, long endBytes, RecordScanResult found, TailScanResult evidence)
     {
         long least =
@@ -505,6 +529,7 @@ internal sealed class LogScanner
             return;
         }
 
+        // Search the file, unless an earlier scan has searched it and it is unchanged.
         long spare = log.Spares[0];
         if (
             earlier is not { } same

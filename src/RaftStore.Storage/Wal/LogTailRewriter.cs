@@ -50,7 +50,8 @@ internal static class LogTailRewriter
     private static void Rewrite(IFile file, long endBytes)
     {
         byte[] piece = new byte[Math.Min(PieceBytes, endBytes)];
-        for (long offset = 0; offset < endBytes; )
+        long offset = 0;
+        while (offset < endBytes)
         {
             Span<byte> part = piece.AsSpan(0, (int)Math.Min(piece.Length, endBytes - offset));
             int count = file.Read(offset, part);

@@ -27,6 +27,18 @@ public readonly record struct LogCompletion(
 /// Group commit: takes everything in the queue, writes it, syncs once and reports once. Any thread may use this class,
 /// but only one thread at a time may call <see cref="RunOnce"/>.
 /// </summary>
+/// <remarks>
+/// <para>
+/// Other threads only leave work here: persist requests, a checkpoint, a purge, or the wish to release disk space.
+/// <see cref="RunOnce"/> takes that work under the lock, and does it outside. It purges and releases first, then
+/// extends the spare (the preallocated file that will be the next segment), and then writes and syncs the requests.
+/// Finally it publishes the log's size and remaining space, which any thread may read.
+/// </para>
+/// <para>
+/// If the disk has no room for the spare, the log gives up the entries that it keeps for lagging followers. If that
+/// does not yield a spare, the disk counts as full, and the writer tries again once a second.
+/// </para>
+/// </remarks>
 public sealed class LogWriter
 {
     /// <summary>
@@ -71,7 +83,9 @@ public sealed class LogWriter
     /// <summary>The purge waits until this request is durable.</summary>
     private PersistToken _purgeAfter;
 
+    /// <summary>The purge keeps the entries after this index for lagging followers.</summary>
     private long _neededAfter = long.MaxValue;
+
     private bool _stopped;
     private int _waitingThreads;
 
@@ -79,9 +93,15 @@ public sealed class LogWriter
     private long _spareNotBefore = long.MinValue;
 
     private long _nextFileCheck = long.MinValue;
+
+    /// <summary>A copy of <see cref="WriteAheadLog.WantsSpare"/> that other threads may read under the lock.</summary>
     private bool _wantsSpare;
+
     private bool _isDiskFull;
+
+    /// <summary>True if a spare is wanted and the disk is not full.</summary>
     private bool _isPreallocating;
+
     private bool _releasesSpace;
 
     /// <summary>Set when <see cref="ReleasesSpace"/> becomes true, until the next run releases the space.</summary>
@@ -291,6 +311,7 @@ public sealed class LogWriter
                 _checkpoint = null;
             }
 
+            // A purge waits until the requests that were queued before it are durable.
             purgeIndex = _lastDurableToken.Value >= _purgeAfter.Value ? _purgeIndex : 0;
             if (purgeIndex > 0)
             {
@@ -298,6 +319,8 @@ public sealed class LogWriter
             }
 
             neededAfter = _neededAfter;
+
+            // A purge makes new spares, so while space is short, each purge is followed by another release.
             mustRelease = _mustRelease || (_releasesSpace && purgeIndex > 0);
             _mustRelease = false;
         }
@@ -312,8 +335,8 @@ public sealed class LogWriter
             _log.ReleaseSpace();
         }
 
-        // Prepare the spare segment before writing to the log. Preparing the spare after the write would delay
-        // reporting that the entries are durable.
+        // An idle log works on the spare whenever it lacks one, and a busy log only if the spare is behind schedule.
+        // This comes before the write, because afterwards it would delay reporting that the entries are durable.
         if (_taken.Count == 0 ? _log.WantsSpare : _log.IsSpareLate)
         {
             PrepareSpare();
@@ -370,13 +393,15 @@ public sealed class LogWriter
     {
         if (_queuedBytes <= MaxSyncBytes)
         {
-            List<PersistRequest> spare = _taken;
+            // Everything fits, so swap the lists.
+            List<PersistRequest> empty = _taken;
             _taken = _queue;
-            _queue = spare;
+            _queue = empty;
             _queuedBytes = 0;
             return;
         }
 
+        // Take requests up to the first that has entries, whatever its size, and then as many as fit.
         long bytes = 0;
         while (bytes == 0 || (_taken.Count < _queue.Count && bytes + BytesOf(_queue[_taken.Count]) <= MaxSyncBytes))
         {
@@ -422,15 +447,14 @@ public sealed class LogWriter
     private bool Publish()
     {
         long reservedBytes = _log.ReservedBytes;
-
-        // Entries that are about to be purged are already in a snapshot, so their size must not trigger another
-        // snapshot.
         long purgeIndex;
         lock (_gate)
         {
             purgeIndex = _purgeIndex;
         }
 
+        // Entries that are about to be purged are already in a snapshot, so their size must not trigger another
+        // snapshot.
         long logBytes = purgeIndex > _log.CoveredIndex ? 0 : _log.LengthBytes;
         bool wantsSpare = _log.WantsSpare;
 

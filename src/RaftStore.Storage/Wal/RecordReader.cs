@@ -48,6 +48,8 @@ internal static class RecordReader
 
         if (!RecordHeader.TryDecode(source, out RecordHeader header, out uint crc))
         {
+            // A recycled file is full of old bytes. They count as a damaged header only if they still name this
+            // position and the last writer's epoch.
             bool isFromLastEpoch =
                 RecordHeader.ClaimsPosition(source, position) && RecordHeader.ClaimedEpoch(source) == maxEpoch;
             return isFromLastEpoch ? RecordScanResult.DamagedHeader : RecordScanResult.Stale;

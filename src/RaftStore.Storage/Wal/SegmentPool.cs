@@ -107,13 +107,11 @@ internal sealed class SegmentPool(IFileSystem files, string directory, WalOption
         try
         {
             _building ??= DurableFiles.CreateOrReplace(files, BuildPath);
-            for (
-                long end = Math.Min(BuiltBytes + SliceBytes, options.SegmentBytes);
-                BuiltBytes < end;
-                BuiltBytes += Zeros.Length
-            )
+            long end = Math.Min(BuiltBytes + SliceBytes, options.SegmentBytes);
+            while (BuiltBytes < end)
             {
                 _building.Write(BuiltBytes, Zeros);
+                BuiltBytes += Zeros.Length;
             }
 
             if (syncsEachSlice || BuiltBytes == options.SegmentBytes)

@@ -4,9 +4,7 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Wal;
 
-/// <summary>
-/// Reads a segment sequentially through a buffer (the window) at startup. The reader never changes the file.
-/// </summary>
+/// <summary>Reads a segment sequentially through a buffer (the window). The reader never changes the file.</summary>
 internal sealed class SegmentReader : IDisposable
 {
     private const int WindowBytes = 256 << 10;

@@ -135,6 +135,8 @@ internal static class WalDirectory
 
         if (files.FileExists(hardState))
         {
+            // Only "hardstate" exists. A crash during initialization explains that, unless the file holds a term or a
+            // vote.
             using HardStateFile existing = HardStateFile.Open(files, directory, cluster);
             if (existing.Value != default)
             {

@@ -9,9 +9,17 @@ namespace RaftStore.Storage.Wal;
 /// The log on disk. Not thread-safe: in production, only the thread that currently writes the log uses this object.
 /// </summary>
 /// <remarks>
+/// <para>
 /// The log is strictly append-only. Even a truncation is written as a new record, so durable data is never overwritten.
 /// Records go into preallocated files called segments. A <i>spare</i> is a file that is ready to be the next segment.
 /// <c>FORMAT.md</c> describes the files, and the recovery from every possible crash.
+/// </para>
+/// <para>
+/// <see cref="Open"/> scans the segments, and makes what it finds durable. After that, <see cref="Append"/> buffers
+/// records, and <see cref="Sync"/> makes them durable and records how far the log is durable. Between syncs,
+/// <see cref="Purge"/> turns the segments that a snapshot covers into spares, and <see cref="PrepareSpare"/> builds a
+/// new one. A failed write or sync of the records is final: the log refuses all further work.
+/// </para>
 /// </remarks>
 public sealed class WriteAheadLog : IDisposable
 {
@@ -27,6 +35,8 @@ public sealed class WriteAheadLog : IDisposable
     private readonly SegmentPool _pool;
     private readonly RecordCipher _cipher;
     private readonly List<LogSegment> _segments;
+
+    /// <summary>Where the log begins and ends, and the terms and sizes of its entries.</summary>
     private readonly LogMetadata _extent;
 
     /// <summary>How many times the log has been opened, including this time. Every record carries it.</summary>
@@ -35,7 +45,11 @@ public sealed class WriteAheadLog : IDisposable
     /// <summary>The checksum of the last record or segment header. The next record includes it.</summary>
     private uint _chain;
 
+    /// <summary>
+    /// How far the log is synced. Each record carries this position, and <see cref="_durable"/> stores it.
+    /// </summary>
     private LogPosition _durableEnd;
+
     private CheckpointFile? _checkpoint;
     private Exception? _failure;
 
@@ -293,6 +307,8 @@ public sealed class WriteAheadLog : IDisposable
         CheckUsable();
         Invariant.Check(!_writer.IsDirty, $"the log cannot be purged up to {index} between an append and its sync");
         _extent.Cover(index);
+
+        // Keep the entries that followers need, except those with an old key and those beyond the size limit.
         neededAfter = Math.Max(neededAfter, LastIndexOfOldKeys ?? 0);
         long maxRetainedBytes = _options.RetainedBytes(_files.FreeBytes(_directory) + _extent.HeldBytes);
         long keptAfter = Math.Max(neededAfter, _extent.IndexBefore(maxRetainedBytes));
@@ -435,7 +451,8 @@ public sealed class WriteAheadLog : IDisposable
         // The new epoch is durable before any record uses it, so bytes that an earlier process wrote past the end are
         // never mistaken for new records.
         _durable.WriteBothDurably(new DurableLogEnd(_durableEnd, _chain, _extent.Last.Index, _epoch));
-        if ((_segments.LastOrDefault()?.Key ?? DataKeyId.None) == _options.Keys.Current)
+        DataKeyId lastKey = _segments.LastOrDefault()?.Key ?? DataKeyId.None;
+        if (lastKey == _options.Keys.Current)
         {
             _pool.Adopt(scanned.Spares);
             DeleteSegments(scanned.Leftovers);
@@ -452,10 +469,12 @@ public sealed class WriteAheadLog : IDisposable
 
         if (mustReset)
         {
+            // The log does not hold the snapshot's last entry, so its entries are discarded.
             AppendEntryId(RecordKind.Reset, snapshot, snapshot.Index);
             Sync();
         }
 
+        // This also gives the reader its map of the segments, even if there is nothing to purge.
         Purge(snapshot.Index);
     }
 
@@ -505,6 +524,7 @@ public sealed class WriteAheadLog : IDisposable
             _extent.TruncateTo(id, RecordHeader.RecordBytes(RecordHeader.EntryIdBytes));
         }
 
+        // The removed entries may be in any segment.
         foreach (LogSegment segment in _segments)
         {
             segment.LastIndex = Math.Min(segment.LastIndex, id.Index);

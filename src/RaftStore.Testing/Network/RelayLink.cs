@@ -155,11 +155,6 @@ internal sealed class RelayLink
     private void CopyDelayed(Socket from, Socket to)
     {
         using BlockingCollection<(long Arrival, byte[] Data)> chunks = new(MaxDelayedChunks);
-        Thread writer = new(Write) { IsBackground = true };
-        writer.Start();
-        UntilEnd(Read);
-        chunks.CompleteAdding();
-        writer.Join();
 
         void Read()
         {
@@ -180,5 +175,11 @@ internal sealed class RelayLink
 
             UntilEnd(() => to.Shutdown(SocketShutdown.Both));
         }
+
+        Thread writer = new(Write) { IsBackground = true };
+        writer.Start();
+        UntilEnd(Read);
+        chunks.CompleteAdding();
+        writer.Join();
     }
 }

@@ -85,6 +85,8 @@ public static class LockModel
             );
         }
 
+        // The client held the lock until its TTL or its release, and at least until it sent its last call that
+        // succeeded.
         long heldUntilUs = Math.Max(hold.SafeUntilUs(), hold.Calls.Last(call => call.IsDone).SentUs);
         return first.CompletedUs >= heldUntilUs
             ? null

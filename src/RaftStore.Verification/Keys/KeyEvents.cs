@@ -144,6 +144,7 @@ internal static class KeyEvents
         contradiction = null;
         if (condition.IsNone)
         {
+            // Without a condition, only a deletion can change nothing, and it proves that the key was absent.
             contradiction =
                 operation.Kind == OperationKind.Put
                     ? "an unconditional put was reported to have changed nothing"
@@ -164,6 +165,8 @@ internal static class KeyEvents
             return null;
         }
 
+        // The condition really failed. The reported revision says most about the key. Without one, all that is known is
+        // the opposite of the condition.
         if (condition.IsExists || current == 0)
         {
             return blank with { Requirement = RequiredKeyState.Absent };

@@ -23,6 +23,7 @@ internal sealed class KeyObservations
     /// <summary>For each value, its revision, and the operation whose response showed that revision.</summary>
     private readonly Dictionary<string, (long Revision, Operation By)> _revisions = [];
 
+    /// <summary>For each known revision, the value that it wrote.</summary>
     private readonly Dictionary<long, string> _values = [];
 
     /// <summary>For each value, the operation with the earliest response that showed it.</summary>
@@ -48,7 +49,8 @@ internal sealed class KeyObservations
 
     /// <summary>
     /// True if the revision is known for every write that can affect the check. If all write revisions are known, the
-    /// key's state at any revision can be looked up without a search.
+    /// key's state at any revision can be looked up without a search. A put with an unknown outcome whose value no
+    /// client saw can be ignored, unless some operation may depend on it.
     /// </summary>
     public bool IsSettled =>
         Events.TrueForAll(HasKnownPlace) && !(Events.Exists(IsUnseenWrite) && Events.Exists(MayNeedUnseenWrite));
@@ -136,6 +138,8 @@ internal sealed class KeyObservations
         if (modRevision >= 0)
         {
             Learn(value, modRevision, by);
+
+            // The write's floor is the highest revision that any client saw before the write was sent.
             if (writer.Floor.Revision >= modRevision)
             {
                 Contradict(

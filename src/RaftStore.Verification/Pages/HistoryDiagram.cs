@@ -54,6 +54,8 @@ internal sealed class HistoryDiagram
                 : operation.CompletedAt;
 
         HashSet<Operation> pieceSet = new(piece, ReferenceEqualityComparer.Instance);
+
+        // For context, take the operations on the key that began closest to those of the violation.
         IEnumerable<Operation> others = history
             .Where(operation =>
                 operation.Covers(violation.Key)
@@ -98,6 +100,7 @@ internal sealed class HistoryDiagram
             IGrouping<int, OperationBar> lane in _bars.GroupBy(bar => bar.Operation.Client).OrderBy(lane => lane.Key)
         )
         {
+            // The right end of each row. A bar goes into the first row that is free at its start.
             List<double> ends = [];
             foreach (OperationBar bar in lane.OrderBy(bar => bar.X))
             {
@@ -205,6 +208,9 @@ internal sealed class HistoryDiagram
             $"<g><title>{Html.Escape(tip)}</title><rect class=\"bar {kind}{(bar.Number > 0 ? " piece" : string.Empty)}\" x=\"{Html.Number(bar.X)}\" "
                 + $"y=\"{Html.Number(bar.Y)}\" width=\"{Html.Number(width)}\" height=\"{BarHeight}\" rx=\"4\"/>"
         );
+
+        // Other operations get a caption only if it fits. Those of the violation always get one: it is shortened or
+        // reduced to the number, and stands beside the bar if even that does not fit.
         string text = bar.Number > 0 ? $"{bar.Number}  {Caption(operation)}" : Caption(operation);
         int maxCharacters = (int)((width - 8) / CharacterWidth);
         if (bar.Number > 0 || maxCharacters >= text.Length)

@@ -33,6 +33,8 @@ public static class HistoryPage
                 .Append(HistoryDiagram.Svg(violation, history, unitsPerSecond))
                 .Append("</div>\n")
                 .Append(Legend);
+
+            // The first sentences describe one operation each, and the others explain the violation.
             int told = Math.Min(violation.Piece.Count, MaxDescribed);
             html.Append("<ol class=\"told\">");
             foreach (string sentence in violation.Sentences.Take(told))

@@ -84,7 +84,7 @@ internal sealed class RangeChecker
     /// </summary>
     public void Check()
     {
-        // A key is settled if its state is known at every revision.
+        // A key is settled if its state is known at every revision. Decide that once, before any events are added.
         HashSet<string> settled = [.. _facts.Values.Where(facts => facts.IsSettled).Select(facts => facts.Key)];
         foreach (
             Operation range in _ranges.Where(range =>
@@ -109,6 +109,7 @@ internal sealed class RangeChecker
             }
         }
 
+        // Historical reads of a single settled key are compared in the same way.
         foreach (
             KeyObservations facts in _facts.Values.Where(facts =>
                 settled.Contains(facts.Key) && facts.Contradiction is null
@@ -172,6 +173,7 @@ internal sealed class RangeChecker
 
     private IEnumerable<string> KeysOf(Operation range)
     {
+        // If the start is not a key, BinarySearch returns the complement of the position of the next key.
         int from = Array.BinarySearch(_keys, range.Key, StringComparer.Ordinal);
         for (
             int i = from < 0 ? ~from : from;

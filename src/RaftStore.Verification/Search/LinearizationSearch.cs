@@ -29,6 +29,13 @@ internal enum SearchOutcome
 /// <item>A write that may not have happened (an optional write) is tried only if the next operation contradicts the
 /// key's state (see <see cref="OptionalWrites"/>).</item>
 /// </list>
+/// <para>
+/// A <i>position</i> is the set of placed operations, the key's state after them, and the optional writes used. The
+/// state (<see cref="SearchState"/>) has the key's value as a number, the lowest revision that this value can have
+/// (<c>MinRevision</c>, which is exact if <c>IsBound</c>), and the highest revision in the response of a placed read
+/// (<c>CompletedAt</c>). Each step places one operation, alone or after a <i>chain</i> of optional writes, and pushes a
+/// frame. At a dead end, frames are popped up to the last one that was a choice, and its next alternative is tried.
+/// </para>
 /// </remarks>
 internal sealed class LinearizationSearch
 {
@@ -77,8 +84,8 @@ internal sealed class LinearizationSearch
     private int _highestPlaced = -1;
 
     /// <summary>
-    /// The remaining operation that ends first; -1 if not computed yet. This field must be recomputed each time the
-    /// search chooses an operation.
+    /// The remaining operation that ends first; -1 if not computed yet. Only optional writes need it, so it is computed
+    /// on demand, and forgotten each time the search chooses an operation.
     /// </summary>
     private int _firstEnd = -1;
 
@@ -131,7 +138,13 @@ internal sealed class LinearizationSearch
         int resumeChain = 0;
         while (_frames.Count < _operations.Length)
         {
-            if (_cache.IsFull || ++Steps > _limits.MaxSteps || (Steps % StepsPerTimeCheck == 0 && _limits.IsOver()))
+            if (_cache.IsFull)
+            {
+                return SearchOutcome.GaveUp;
+            }
+
+            Steps++;
+            if (Steps > _limits.MaxSteps || (Steps % StepsPerTimeCheck == 0 && _limits.IsOver()))
             {
                 return SearchOutcome.GaveUp;
             }
@@ -231,6 +244,7 @@ internal sealed class LinearizationSearch
                 bool fitsAlone = Fits(i, state);
                 if (fitsAlone && chain > 0)
                 {
+                    // Optional writes are only for an operation that contradicts the state (rule 4).
                     break;
                 }
 
@@ -280,14 +294,17 @@ internal sealed class LinearizationSearch
         }
 
         ref readonly RequiredOperation placed = ref _operations[operation];
+
         if (placed.Requirement == RequiredKeyState.Revision)
         {
+            // The operation reveals the revision of the key's current value, which was unknown so far.
             state = state with { MinRevision = placed.Event.SeenRevision, IsBound = true };
         }
 
         long nextRevision = NextKnownRevision;
         if (placed.Effect == KeyWriteEffect.None)
         {
+            // A read's revision must lie between that of the last write and that of the next known one.
             after = state with { CompletedAt = Math.Max(state.CompletedAt, placed.Revision) };
             return placed.Revision < 0 || (placed.Revision >= state.MinRevision && placed.Revision < nextRevision);
         }
@@ -309,6 +326,7 @@ internal sealed class LinearizationSearch
             return false;
         }
 
+        // A write with an unknown revision must fit in before the next known one.
         return TryWrite(
             state,
             placed.Writes,
@@ -328,7 +346,8 @@ internal sealed class LinearizationSearch
 
     /// <summary>
     /// Computes the state after a write; false unless its revision is below <paramref name="nextRevision"/>. A write
-    /// with an unknown revision gets the lowest one possible.
+    /// with an unknown revision gets the lowest one possible: above the last write, above all placed reads, and above
+    /// <paramref name="floor"/>, the highest revision that any client saw before the write was sent.
     /// </summary>
     private static bool TryWrite(
         in SearchState state,
@@ -435,7 +454,7 @@ internal sealed class LinearizationSearch
             _state = frame.State;
             _optionalUsed = frame.Use;
             _knownNext = frame.KnownNext;
-            _highestPlaced = frame.Last;
+            _highestPlaced = frame.HighestPlaced;
             _order.Unlift(frame.Operation);
             _placedBits[frame.Operation >> 6] &= ~(1UL << (frame.Operation & 63));
             if (_operations[frame.Operation].Requirement == RequiredKeyState.Value)
@@ -504,7 +523,7 @@ internal sealed class LinearizationSearch
         SearchState State,
         OptionalWriteCounts Use,
         int KnownNext,
-        int Last,
+        int HighestPlaced,
         bool IsForced
     );
 }

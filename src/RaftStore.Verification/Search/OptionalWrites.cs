@@ -118,7 +118,10 @@ internal sealed class OptionalWrites
     private static bool IsPutIfAbsent(KeyEvent write) =>
         write is { Effect: KeyWriteEffect.Write, Requirement: RequiredKeyState.Absent };
 
-    /// <summary>The queue that a put or a deletion belongs in; null if it belongs in none.</summary>
+    /// <summary>
+    /// The queue that a put or a deletion belongs in; null for a write that expects a revision, which
+    /// <see cref="FindConditional"/> looks up instead.
+    /// </summary>
     private static OptionalWriteKind? KindOf(KeyEvent write, KeyObservations facts)
     {
         if (write.Effect == KeyWriteEffect.Delete)

@@ -55,6 +55,8 @@ internal sealed class SearchCache(long maxBytes)
         // Only the words from that of the first operation to that of the last are stored. A word has 64 bits.
         int from = first >> 6;
         int length = Math.Max(0, (last >> 6) - from + 1);
+
+        // The header packs everything else that identifies the position.
         _header[0] = ((ulong)(uint)first << 32) | (uint)length;
         _header[1] = unchecked(((ulong)state.Value << 1) | (state.IsBound ? 1UL : 0));
         _header[2] = unchecked((ulong)state.MinRevision);
@@ -69,6 +71,7 @@ internal sealed class SearchCache(long maxBytes)
             return false;
         }
 
+        // A position that does not fit in a block counts like reaching the memory limit.
         if (
             HeaderWords + length > BlockWords
             || (_allocatedWords * sizeof(ulong)) + (_slots.Length * ChargedSlotBytes) > maxBytes

@@ -187,12 +187,13 @@ internal static class Diagnosis
                 "memory"
             );
         }
-
-        static long Budget(MemberRow row) => row.Status!.Memory!.LimitBytes;
     }
+
+    private static long Budget(MemberRow row) => row.Status!.Memory!.LimitBytes;
 
     private static IEnumerable<Finding> Zones(ClusterView view)
     {
+        // Skip a node without a rules version: it is still starting, or is loading a snapshot.
         foreach (
             MemberRow row in view.Rows.Where(row =>
                 row is { Member: { } listed, Status: { RulesVersion: > 0 } own }
@@ -244,7 +245,7 @@ internal static class Diagnosis
             (one, i) =>
                 healthy
                     .Skip(i + 1)
-                    .Where(other => Lacks(one, other) || Lacks(other, one))
+                    .Where(other => CannotReach(one, other) || CannotReach(other, one))
                     .Select(other =>
                         Warning(
                             $"The link between {one.Name} and {other.Name} is cut, so neither of them could lead the other.",
@@ -252,11 +253,14 @@ internal static class Diagnosis
                         )
                     )
         );
-
-        static bool Lacks(MemberRow one, MemberRow other) =>
-            one.Status?.DisconnectedPeers?.Contains(other.Name) == true;
     }
 
+    private static bool CannotReach(MemberRow one, MemberRow other) =>
+        one.Status?.DisconnectedPeers?.Contains(other.Name) == true;
+
+    /// <summary>
+    /// Finds members that two processes have claimed to be, with the names of the peers that noticed it.
+    /// </summary>
     private static IEnumerable<Finding> Duplicates(ClusterView view) =>
         view
             .Rows.SelectMany(row => row.Status?.DuplicatePeers ?? [], (row, peer) => (row.Name, Peer: peer))
@@ -341,7 +345,8 @@ internal static class Diagnosis
                 "memory"
             ),
 
-            // The member's own health checks say more than the leader can.
+            // The member's own health checks say more than the leader can, and Faults lists them already. The gravest
+            // problem comes first.
             { Status.Problems: [{ Impact: not HealthImpacts.Warning }, ..] } => null,
             { Member: { ReadReplica: true, Healthy: false } } when hasLeader => Warning(
                 $"The read replica {name} is running, but has no contact with the leader.",

@@ -218,8 +218,8 @@ internal static class MemberCommand
                 return ExitCode.ConditionFailed;
             }
 
-            // Force would also skip the leader's check of the quorum, so it is used only for the step from two voters
-            // to one.
+            // The leader refuses to go from two voters to one without force. Force would also skip its check of the
+            // quorum, so it is used only for that step.
             ClusterMember? forced =
                 staying.Length == 1 ? leaving.LastOrDefault(member => member.Role == "voter") : null;
             foreach (ClusterMember member in leaving)
@@ -325,6 +325,7 @@ internal static class MemberCommand
             session.Note("the other nodes did not say how they are protected, so this command may lack flags");
         }
 
+        // The new node joins through a healthy member that is neither the old nor the new one.
         ClusterMember? staying = rows.Select(row => row.Member)
             .FirstOrDefault(member =>
                 member is { Healthy: true, Client.Length: > 0 }
@@ -344,6 +345,7 @@ internal static class MemberCommand
             hasClientTls
                 ? "--listen https://ADDRESS:PORT --tls-cert FILE --tls-key FILE --tls-client-ca FILE"
                 : "--listen http://ADDRESS:PORT",
+            // Without peer TLS, it is left to PeerFlags to add --insecure.
             hasPeerTls && !hasClientTls && !isLoopback ? "--insecure" : null,
             done.Members?.FirstOrDefault(member => member.Id == done.Id)?.Zone is { } zone
                 ? $"--zone {TerminalEscaper.Line(zone)}"

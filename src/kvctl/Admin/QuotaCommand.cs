@@ -20,18 +20,16 @@ internal static class QuotaCommand
     /// The higher of the byte usage and the key usage, in percent of the limit, rounded down. A quota with a limit of 0
     /// is always reported as 100 % used.
     /// </summary>
-    private static long PercentOf(PrefixQuotaInfo quota)
-    {
-        return Math.Max(Percent(quota.UsedBytes, quota.MaxBytes), Percent(quota.UsedKeys, quota.MaxKeys));
+    private static long PercentOf(PrefixQuotaInfo quota) =>
+        Math.Max(Percent(quota.UsedBytes, quota.MaxBytes), Percent(quota.UsedKeys, quota.MaxKeys));
 
-        static long Percent(long used, long? limit) =>
-            limit switch
-            {
-                null => 0,
-                <= 0 => 100,
-                _ => (long)Math.Min(100.0 * used / limit.Value, int.MaxValue),
-            };
-    }
+    private static long Percent(long used, long? limit) =>
+        limit switch
+        {
+            null => 0,
+            <= 0 => 100,
+            _ => (long)Math.Min(100.0 * used / limit.Value, int.MaxValue),
+        };
 
     /// <summary>Formats the prefix as an argument for <c>quota set</c>.</summary>
     private static string NameOf(PrefixQuotaInfo quota) =>
@@ -168,9 +166,9 @@ internal static class QuotaCommand
                 }
             )
         );
-
-        static string Size(long? bytes) => bytes is { } known ? TopCommand.Size(known).Trim() : "-";
     }
+
+    private static string Size(long? bytes) => bytes is { } known ? TopCommand.Size(known).Trim() : "-";
 
     private sealed class PrefixArgument
     {

@@ -76,6 +76,9 @@ internal static class StatusCommand
     private static void PrintTable(Session session, ClusterView view, bool isWide)
     {
         string[] headings = Headings(view);
+        string[] Shown(string[] cells) =>
+            [.. cells.Where((_, column) => isWide || !WideColumns.Contains(headings[column]))];
+
         string[] omittedIfNarrow = isWide ? [] : ["address", "priority", "version", "lag"];
         TablePrinter.Print(
             session.Io,
@@ -83,9 +86,6 @@ internal static class StatusCommand
             view.Rows.Select(row => Shown(Cells(row, view))),
             omittedIfNarrow
         );
-
-        string[] Shown(string[] cells) =>
-            [.. cells.Where((_, column) => isWide || !WideColumns.Contains(headings[column]))];
     }
 
     /// <summary>
@@ -107,9 +107,9 @@ internal static class StatusCommand
             $"memory of {fullest.Name}: {Size(memory.UsedBytes)} of {Size(memory.LimitBytes)} ({parts}); "
             + $"quota: {Size(status.Quota?.UsedBytes)} of {Size(status.Quota?.LimitBytes)}";
         session.PrintWrapped(line);
-
-        static string Size(long? bytes) => TopCommand.Size(bytes).Trim();
     }
+
+    private static string Size(long? bytes) => TopCommand.Size(bytes).Trim();
 
     /// <summary>
     /// Prints which data keys each member still needs. A member that does not respond may still need any key.
@@ -159,6 +159,7 @@ internal static class StatusCommand
             return ExitCode.CheckFailed;
         }
 
+        // A node's gravest problem comes first.
         bool isAnyInService = view.Rows.Any(row =>
             row.Status is not (null or { Problems: [{ Impact: HealthImpacts.OutOfService }, ..] })
         );
@@ -167,6 +168,7 @@ internal static class StatusCommand
             return ExitCode.Unavailable;
         }
 
+        // Endpoints of several clusters are a usage error, unless the user has said which cluster is meant.
         return view.ForeignNodes.Count > 0 && session.ClusterId is null ? ExitCode.Usage : ExitCode.Ok;
     }
 
@@ -205,6 +207,7 @@ internal static class StatusCommand
             $"{status?.CommitIndex}",
             $"{status?.AppliedIndex}",
             $"{row.LagBehind(view.CommitIndex)}",
+            // A node that loads a snapshot omits all figures of its store, so its revision would read as 0.
             status is null or { Keys: null, Quota: null } ? "" : $"{status.Revision}",
             $"{status?.Keys}",
             status?.StateHash is { Index: > 0, Hash: { Length: > 0 } hash } at

@@ -125,7 +125,10 @@ internal static class TopCommand
         }
     }
 
-    /// <summary>The store's revision on each node, and when it was read.</summary>
+    /// <summary>
+    /// The store's revision on each node, and when it was read. A status without the number of keys is skipped, because
+    /// a node that loads a snapshot omits its revision too.
+    /// </summary>
     private static Dictionary<string, (long Revision, long At)> RevisionsIn(ClusterView view)
     {
         long now = Stopwatch.GetTimestamp();

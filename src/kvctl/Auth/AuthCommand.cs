@@ -97,7 +97,8 @@ internal static class AuthCommand
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             // While authentication is off, the nodes ignore the token. If it is a JWT (it has two dots), try it
-            // first, because a JWT that they refuse would lock its holder out.
+            // first, because a JWT that they refuse would lock its holder out. A login takes a JWT in place of the
+            // password, and then ignores the user name.
             if (isOn && session.TokenFile?.Read() is { } token && token.AsSpan().Count('.') == 2)
             {
                 await session.Client.Auth.LogInAsync("jwt", token, cancellationToken);

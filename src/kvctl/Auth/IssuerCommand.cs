@@ -245,6 +245,10 @@ internal static class IssuerCommand
     private static IssuerSettings? Find(IssuerList list, string name) =>
         list.Issuers.FirstOrDefault(issuer => issuer.Settings.Name == name)?.Settings;
 
+    /// <summary>
+    /// Adds a rule, unless it exists. Rules are compared by their descriptions, because record equality would compare
+    /// their collections by reference.
+    /// </summary>
     private static IssuerSettings WithRule(IssuerSettings issuer, ClaimRule rule)
     {
         IReadOnlyList<ClaimRule> rules = issuer.Rules ?? [];

@@ -54,6 +54,8 @@ internal static class TlsCommand
                     days,
                     ServerAuth
                 );
+
+                // A node both accepts and dials peer connections, so that certificate needs both usages.
                 Issue(session, ca, Path.Combine(directory, name + "-peer"), name, [name], days, ServerAuth, ClientAuth);
             }
         );
@@ -85,16 +87,17 @@ internal static class TlsCommand
         var command = new Command(verb, description) { directory, names, days };
         command.SetAction(isWrite: false, (session, _) =>
         {
-            int valid = days.GetRequiredValue(session);
-            Write(session, directory.GetValue(session), session.Parsed.GetValue(names)!, (ca, path, name) =>
-                issue(session, ca, path, name, valid)
+            int validDays = days.GetRequiredValue(session);
+            IssueAll(session, directory.GetValue(session), session.Parsed.GetValue(names)!, (ca, path, name) =>
+                issue(session, ca, path, name, validDays)
             );
             return Task.FromResult(ExitCode.Ok);
         });
         return command;
     }
 
-    private static void Write(
+    /// <summary>Loads or creates the CA in a directory, and calls <paramref name="issue"/> for each name.</summary>
+    private static void IssueAll(
         Session session,
         string directory,
         string[] names,

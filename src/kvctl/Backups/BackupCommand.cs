@@ -21,6 +21,7 @@ internal sealed class BackupCommand
 
     private readonly ArchiveOptions _archive = new();
 
+    /// <summary>Each subcommand gets its own options, because TARGET is optional only for <c>list</c>.</summary>
     public static Command Create() =>
         new("backup", "Lists, verifies or restores automatic backups. Nodes take them if they run with --backup-to.")
         {
@@ -233,8 +234,8 @@ internal sealed class BackupCommand
             ArchiveFile[] bad = [.. files.Where(file => !IsIntact(session, archive, file, progress))];
             BackupCatalog intact = catalog.Without([.. bad, .. skipped]);
 
-            // The cluster may have given up files while the target was unreachable. What has just been read is not
-            // lost.
+            // The manifest is the cluster's own list of its files. It may call files lost because the target was
+            // unreachable for a while. What has just been read is not lost.
             if (intact.Manifest is { } manifest)
             {
                 // Take the files from the listing, because the manifest's entries do not say which are verified.
@@ -315,6 +316,7 @@ internal sealed class BackupCommand
         }
         catch (BackupException damaged) when (damaged.Error != BackupError.Unavailable)
         {
+            // A running cluster may have pruned the file since it was listed, which is not damage.
             if (damaged.Error == BackupError.NotFound && archive.IsPruned(file))
             {
                 return true;
@@ -334,6 +336,7 @@ internal sealed class BackupCommand
         CancellationToken cancellationToken
     )
     {
+        // For --time, the plan also lists later files. They are left out of the estimate of how much will be read.
         Action<int> progress = ArchiveOptions.Progress(
             session,
             catalog.Plan(point).Where(file => point.Time is null || file.Time <= point.Time),
@@ -428,6 +431,7 @@ internal sealed class BackupCommand
     /// <summary>Prints the ranges of revisions that can be restored, and the gaps between and after them.</summary>
     private static void PrintRanges(Session session, BackupCatalog catalog)
     {
+        // The last revision of the previous range; 0 before the first.
         long end = 0;
         foreach (RestorableRange range in catalog.Ranges())
         {

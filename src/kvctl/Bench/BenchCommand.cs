@@ -104,6 +104,9 @@ internal static class BenchCommand
         {
             BenchWorkload benchWorkload = ParseName("WORKLOAD", session.Parsed.GetValue(workload)!, Workloads);
             BenchTarget benchTarget = ParseName("--target", session.Parsed.GetValue(target)!, Targets);
+
+            // 0 keys gives every write a new key. That leaves nothing to read, so only put allows it.
+            long minKeys = benchWorkload == BenchWorkload.Put ? 0 : 1;
             long keyCount = session.Parsed.GetValue(keys) ?? (benchWorkload == BenchWorkload.Put ? 0 : DefaultReadKeys);
             return RunAsync(
                 session,
@@ -118,12 +121,7 @@ internal static class BenchCommand
                     Duration = duration.GetRequiredValue(session),
                     Warmup = warmup.GetRequiredValue(session),
                     ValueBytes = valueSize.GetRequiredValue(session),
-                    Keys = Numbers.InRange<long>(
-                        keys.Name,
-                        keyCount,
-                        benchWorkload == BenchWorkload.Put ? 0 : 1,
-                        MaxKeys
-                    ),
+                    Keys = Numbers.InRange<long>(keys.Name, keyCount, minKeys, MaxKeys),
                     ReadPercent = reads.GetRequiredValue(session),
                     SkipsPreload = skipPreload.GetValue(session),
                     Seed = seed.GetRequiredValue(session),

@@ -45,12 +45,15 @@ internal abstract class BenchConnection : IDisposable
 
         BenchConnection Open(int number)
         {
+            // The connections take turns at which endpoint they prefer. The other endpoints follow, for failover.
             Uri[] order =
             [
                 .. options.Endpoints.Skip(number % endpoints),
                 .. options.Endpoints.Take(number % endpoints),
             ];
             SocketsHttpHandler handler = DirectHandler.Create(options.Tls);
+
+            // Failover happens below HTTP: requests name the preferred endpoint, but the socket may lead to another.
             handler.ConnectCallback = async (_, cancellationToken) =>
                 await TryConnectAsync(order, cancellationToken)
                 ?? throw new SocketException((int)SocketError.ConnectionRefused);
@@ -101,11 +104,12 @@ internal abstract class BenchConnection : IDisposable
 
         public override async Task<string?> SendAsync(BenchRequest request, CancellationToken cancellationToken)
         {
-            bool isNull = options.Target == BenchTarget.Null;
-            Uri url = isNull ? endpoint : new Uri(_keysUrl + request.Key + _query);
+            // A no-op endpoint has no keys and needs no credentials.
+            bool isNoOp = options.Target == BenchTarget.Null;
+            Uri url = isNoOp ? endpoint : new Uri(_keysUrl + request.Key + _query);
             using var message = new HttpRequestMessage(request.Value is null ? HttpMethod.Get : HttpMethod.Put, url);
             message.Content = request.Value is null ? null : new ByteArrayContent(request.Value);
-            message.Headers.Authorization = isNull ? null : options.Authorization;
+            message.Headers.Authorization = isNoOp ? null : options.Authorization;
             try
             {
                 using HttpResponseMessage response = await _http.SendAsync(message, cancellationToken);

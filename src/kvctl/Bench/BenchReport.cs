@@ -35,6 +35,7 @@ internal static class BenchReport
             headings.AddRange(options.Pids.Select(pid => $"{pid} µs/op"));
         }
 
+        // A narrow terminal drops these columns, in this order.
         string[] optionalColumns =
         [
             .. options.Pids.Select(pid => $"{pid} µs/op"),

@@ -77,14 +77,10 @@ internal sealed class BenchRun(BenchOptions options, TextWriter progress, Cancel
         var stats = new BenchStats(from, until);
         using var abort = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         abort.CancelAfter(options.Warmup + options.Duration + GracePeriod);
-        Task clients = RunClientsAsync(
-            options,
-            count,
-            options.Keys == 0 ? KeyNumberAllocator.Unused() : null,
-            stats,
-            until,
-            abort.Token
-        );
+
+        // Without a fixed number of keys, every write creates a new key.
+        KeyNumberAllocator? newKeys = options.Keys == 0 ? KeyNumberAllocator.Unused() : null;
+        Task clients = RunClientsAsync(options, count, newKeys, stats, until, abort.Token);
 
         await ShowProgressAsync(from, stats, count, "warm-up");
         (TimeSpan?[] serversBefore, TimeSpan generatorBefore) = SampleCpu();
@@ -104,6 +100,7 @@ internal sealed class BenchRun(BenchOptions options, TextWriter progress, Cancel
         return new BenchResult(count, options.Duration, stats, servers, generatorAfter - generatorBefore);
     }
 
+    /// <param name="sequence">The keys to write, each until it is acknowledged; null to choose keys at random.</param>
     /// <param name="until">The <see cref="Stopwatch"/> time after which no request is sent.</param>
     /// <param name="abort">Also cancels outstanding requests.</param>
     private static async Task RunClientsAsync(
@@ -175,6 +172,8 @@ internal sealed class BenchRun(BenchOptions options, TextWriter progress, Cancel
             await Task.Delay((int)Math.Ceiling(delayMs), cancellationToken)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             TimeSpan elapsed = Stopwatch.GetElapsedTime(began);
+
+            // The last period of a phase may be too short for a meaningful rate.
             if (elapsed > ProgressPeriod / 2)
             {
                 double rate = (stats.Succeeded - succeeded) / elapsed.TotalSeconds;

@@ -91,11 +91,8 @@ internal sealed class ChaosNodes
     )
     {
         using var probe = new NodeProbe(tls, cancellationToken);
-        for (
-            var waited = Stopwatch.StartNew();
-            waited.Elapsed < timeout;
-            await Task.Delay(NodeProbe.Interval, cancellationToken)
-        )
+        var waited = Stopwatch.StartNew();
+        while (waited.Elapsed < timeout)
         {
             foreach (ChaosNode node in All.Where(node => node.Address is not null))
             {
@@ -112,6 +109,8 @@ internal sealed class ChaosNodes
                     return true;
                 }
             }
+
+            await Task.Delay(NodeProbe.Interval, cancellationToken);
         }
 
         return false;

@@ -119,6 +119,7 @@ internal static class CheckCommand
         CancellationToken cancellationToken
     )
     {
+        // The pipe is null if the report goes to an ordinary file.
         await using OutputPipe? pipe = await session.OpenPipeAsync(options.ReportPath, cancellationToken);
         if (pipe is null)
         {
@@ -259,16 +260,15 @@ internal static class CheckCommand
             return Path.GetFullPath(path);
         }
 
-        for (
-            DirectoryInfo? directory = new(AppContext.BaseDirectory);
-            directory is not null && path == DefaultScript;
-            directory = directory.Parent
-        )
+        DirectoryInfo? directory = path == DefaultScript ? new(AppContext.BaseDirectory) : null;
+        while (directory is not null)
         {
             if (File.Exists(Path.Combine(directory.FullName, path)))
             {
                 return Path.Combine(directory.FullName, path);
             }
+
+            directory = directory.Parent;
         }
 
         throw new UsageException(

@@ -11,6 +11,12 @@ namespace RaftStore.Kvctl.Check;
 /// <summary>
 /// One run of <c>kvctl check</c>: runs clients and faults, heals the faults, and checks the recorded history.
 /// </summary>
+/// <remarks>
+/// Four things run at once: the workers, which read and write keys and record the history; the coordination clients,
+/// which use leases, sessions, locks and a quota; the watches; and the fault driver. When the time is up, the run
+/// compares the nodes' states and checks what each part recorded. A violation decides the verdict. A "problem" is a
+/// line for the report, such as a fault that could not be healed.
+/// </remarks>
 internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMembers members)
 {
     /// <summary>The history's timestamps are in microseconds.</summary>
@@ -21,6 +27,8 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
 
     private readonly Stopwatch _clock = new();
     private readonly LeaderHistory _leaders = new();
+
+    /// <summary>The revocations of leases. They start when the clients stop, and the cleanup awaits them.</summary>
     private readonly List<Task> _revocations = [];
     private bool _hasQuota;
 
@@ -98,6 +106,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
             );
         }
 
+        // After Ctrl-C the token is already cancelled, so only a shorter timeout limits the final checks.
         bool wasInterrupted = cancellationToken.IsCancellationRequested;
         var finalCheck = new FinalStateCheck(session.Io.Error, connections);
         StateComparison states = await finalCheck.RunAsync(
@@ -111,12 +120,13 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
         [
             .. workers.SelectMany(worker => worker.History).OrderBy(operation => operation.InvokedAt),
         ];
-        IReadOnlyList<string> missed = await watch.EndAsync(
+        IReadOnlyList<string> watchErrors = await watch.EndAsync(
             history,
             wasInterrupted ? TimeSpan.FromSeconds(2) : FinalStateCheck.MaxTime
         );
-        problems.AddRange([.. missed, .. watch.Problems]);
+        problems.AddRange([.. watchErrors, .. watch.Problems]);
 
+        // The flood fault adds its own findings to those of the coordination clients.
         CoordinationResult coordinated = await faults.Flood.EvaluateAsync(session.Client, coordination.Evaluate());
         session.Note($"check: looking for an order that explains all {history.Length} operations");
         CheckResult result = LinearizabilityChecker.Check(
@@ -137,7 +147,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
             Leaders = [.. _leaders.All.Where(leadership => leadership.FromUs < durationUs)],
             Result = result,
             States = states.Without(members.Skipped),
-            IsWatchWrong = missed.Count > 0,
+            IsWatchWrong = watchErrors.Count > 0,
             WatchedChanges = watch.Count,
             Coordination = coordinated,
             Problems = problems,
@@ -169,6 +179,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
         Task injecting = options.Faults.Count == 0 ? Task.CompletedTask : faults.RunAsync(stopFaults.Token);
         try
         {
+            // A full history ends this wait early, and so does a script that cannot inject the first fault.
             await CheckContext.DelayAsync(options.Duration, endEarly.Token);
             durationUs = NodeConnection.NowUs(_clock);
         }

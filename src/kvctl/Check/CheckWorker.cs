@@ -65,6 +65,9 @@ internal sealed class CheckWorker(CheckRunOptions options, CheckContext load, in
         }
 
         _newestRevision = Math.Max(_newestRevision, ended.Revision);
+
+        // Remember the register's current mod revision. A put that applied has just set it. Other responses report it,
+        // or leave it at -1, which counts as absent.
         if (ended.Key == load.RegisterKey(key) && ended.AtRevision < 0)
         {
             long seen = ended.Kind == OperationKind.Put && ended.Changed ? ended.Revision : ended.ModRevision;
@@ -137,6 +140,10 @@ internal sealed class CheckWorker(CheckRunOptions options, CheckContext load, in
             End = shard[..^1] + "0",
         };
 
+    /// <summary>
+    /// An operation that is yet to be sent. Its time and outcome are placeholders, which
+    /// <see cref="NodeConnection.RunAsync"/> corrects.
+    /// </summary>
     private Operation NewOperation(OperationKind kind, string key) =>
         new()
         {

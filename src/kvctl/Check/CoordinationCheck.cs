@@ -32,10 +32,13 @@ internal sealed class CoordinationCheck
         {
             _clients.Add(new LeaseWorker(load, seeds.Next(), $"{options.Prefix}{Folder}lease/"));
             _clients.Add(new SessionWorker(load, seeds.Next(), $"{options.Prefix}{Folder}session/"));
+
+            // One lock client uses etcd's API, so that both APIs compete for the same lock.
             _clients.Add(new LockWorker(load, seeds.Next(), $"{options.Prefix}{Folder}lock", usesEtcdApi: i == 1));
         }
 
-        for (int i = 0; hasQuota && i < ClientsPerKind; i++)
+        int quotaClients = hasQuota ? ClientsPerKind : 0;
+        for (int i = 0; i < quotaClients; i++)
         {
             _clients.Add(new QuotaWorker(load, seeds.Next(), QuotaPrefixOf(options), i));
         }
@@ -57,6 +60,8 @@ internal sealed class CoordinationCheck
         Lifetime[] holds = LifetimesOf<LockWorker>();
         CoordinationCall[] quotaCalls = [.. _clients.OfType<QuotaWorker>().SelectMany(client => client.Calls)];
         int readings = quotaCalls.Count(call => call.Quota is not null);
+
+        // The lock model lists the newest violation first. Reverse that, because only the first few are reported.
         IEnumerable<RuleViolation> violations = leases
             .Select(LeaseModel.Check)
             .Concat(sessions.Select(SessionModel.Check))

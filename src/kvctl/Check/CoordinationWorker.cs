@@ -167,7 +167,10 @@ internal abstract class CoordinationWorker(CheckContext load, int seed)
     {
         public IReadOnlyList<(string Name, string Value)> Headers { get; init; } = [];
 
-        /// <summary>The error codes that are recorded as the outcome <see cref="CallOutcome.Gone"/>.</summary>
+        /// <summary>
+        /// The error codes that are recorded as the outcome <see cref="CallOutcome.Gone"/>: the lease, session or lock
+        /// has ended, or the quota is full.
+        /// </summary>
         public IReadOnlyList<string> GoneErrors { get; init; } = [];
 
         /// <summary>Copies the fields of a successful response into the call.</summary>

@@ -5,6 +5,12 @@ using RaftStore.Kvctl.Terminal;
 namespace RaftStore.Kvctl.Check;
 
 /// <summary>Injects and heals faults, one at a time. Not thread-safe.</summary>
+/// <remarks>
+/// Each round pauses, picks a kind of fault and the nodes to hit (the victims), injects the fault, waits, and heals it.
+/// Kills and pauses go through the cluster script, and network and disk faults through the nodes' fault API. Each
+/// injection pushes its remedy onto a stack, which healing empties. A failure to inject or to heal is reported and the
+/// run goes on, unless the script cannot inject the very first fault.
+/// </remarks>
 internal sealed class FaultDriver(
     CheckRunOptions options,
     IReadOnlyList<NodeConnection> nodes,
@@ -92,19 +98,19 @@ internal sealed class FaultDriver(
     /// <summary>Heals all remaining faults. Each fault is retried for up to <see cref="HealTimeout"/>.</summary>
     public async Task HealAsync()
     {
-        while (_undo.TryPop(out (string What, bool IsTriedOnce, Func<Task<string?>> Undo) done))
+        while (_undo.TryPop(out (string What, bool IsTriedOnce, Func<Task<string?>> Undo) fault))
         {
             TimeSpan end = clock.Elapsed + HealTimeout;
-            string? error = await done.Undo();
-            while (error is not null && !done.IsTriedOnce && clock.Elapsed < end)
+            string? error = await fault.Undo();
+            while (error is not null && !fault.IsTriedOnce && clock.Elapsed < end)
             {
                 await Task.Delay(millisecondsDelay: 500);
-                error = await done.Undo();
+                error = await fault.Undo();
             }
 
             if (error is not null)
             {
-                await ReportAsync($"{done.What} could not be undone; check the node: {error}");
+                await ReportAsync($"{fault.What} could not be undone; check the node: {error}");
             }
         }
     }
@@ -151,6 +157,8 @@ internal sealed class FaultDriver(
                 _ => throw new ArgumentOutOfRangeException(nameof(kind), kind, null),
             }
         );
+
+        // The nodes at which the injection worked.
         string[] hit = [.. results.Where(one => one.Error is null).Select(one => one.Node)];
         if (hit.Length < results.Length)
         {
@@ -217,8 +225,9 @@ internal sealed class FaultDriver(
             shuffled = [.. shuffled.OrderBy(node => node.Node.Name != newest.Leader)];
         }
 
-        int minority = Math.Max(1, (nodes.Count(node => !node.Node.IsLearner) - 1) / 2);
-        int count = kind == FaultKind.Grey ? 1 : 1 + _random.Next(minority);
+        // The largest minority of the voters, but at least one node.
+        int maxVictims = Math.Max(1, (nodes.Count(node => !node.Node.IsLearner) - 1) / 2);
+        int count = kind == FaultKind.Grey ? 1 : 1 + _random.Next(maxVictims);
 
         // Learners, including read replicas, do not count towards a quorum. Killing or pausing learners in addition to
         // a minority of the voters still leaves a quorum.
@@ -305,6 +314,7 @@ internal sealed class FaultDriver(
 
     private async Task<(string Node, string? Error)[]> InjectAsync((NodeConnection Node, FaultChange Change)[] faults)
     {
+        // Plan the healing first, because a request that fails may still have taken effect.
         foreach ((NodeConnection node, _) in faults)
         {
             _undo.Push(

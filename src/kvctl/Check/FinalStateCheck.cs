@@ -47,18 +47,18 @@ internal sealed class FinalStateCheck(TextWriter log, IReadOnlyList<NodeConnecti
     /// <returns>The result of the comparison. Does not throw on cancellation.</returns>
     public async Task<StateComparison> RunAsync(CheckWorker reader, int keys, TimeSpan maxTime, CancellationToken stop)
     {
-        using var over = CancellationTokenSource.CreateLinkedTokenSource(stop);
-        over.CancelAfter(maxTime);
-        using (var readingOver = CancellationTokenSource.CreateLinkedTokenSource(over.Token))
+        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(stop);
+        deadline.CancelAfter(maxTime);
+        using (var readDeadline = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token))
         {
-            readingOver.CancelAfter(maxTime * 2 / 3);
-            await ReadEverywhereAsync(reader, Math.Min(keys, MaxKeys), readingOver.Token);
+            readDeadline.CancelAfter(maxTime * 2 / 3);
+            await ReadEverywhereAsync(reader, Math.Min(keys, MaxKeys), readDeadline.Token);
         }
 
         StateComparison states = await StateComparison.MakeAsync(
             nodes,
             problem => ReportAsync($"waiting for equal states: {problem}"),
-            over.Token
+            deadline.Token
         );
         if (stop.IsCancellationRequested && states.AreEqual is null)
         {

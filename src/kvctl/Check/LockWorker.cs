@@ -62,6 +62,7 @@ internal sealed class LockWorker(CheckContext load, int seed, string name, bool 
             calls.Add(await SendAsync(release, stop));
         }
 
+        // Keep writing with the old token until fencing rejects it.
         do
         {
             calls.Add(await SendAsync(write, stop));
@@ -105,7 +106,8 @@ internal sealed class LockWorker(CheckContext load, int seed, string name, bool 
             return lease;
         }
 
-        // etcd's API cannot try a lock without waiting, so the timeout also allows for the request itself.
+        // etcd's API cannot try a lock without waiting, so the timeout also allows for the request itself. In
+        // gRPC's timeout header, "m" means milliseconds.
         Request acquire = new(
             CallKind.Grant,
             HttpMethod.Post,
@@ -121,6 +123,7 @@ internal sealed class LockWorker(CheckContext load, int seed, string name, bool 
             return locked;
         }
 
+        // As in etcd, the holder's key ends in its lease id in hex, and the key's create revision is the token.
         string key = $"{name}/{lease.Lease:x}";
         Request readToken = new(CallKind.Grant, HttpMethod.Post, "/v3/kv/range", $$"""{"key":"{{Base64(key)}}"}""")
         {

@@ -216,6 +216,8 @@ internal sealed class NodeConnection : IDisposable
     /// <summary>Returns the operation with the outcome and the result that the response reports.</summary>
     private static Operation Read(Operation operation, HttpResponseMessage response, byte[] body)
     {
+        // An absent key and an unmet condition are valid results, so the outcome stays Ok. A 404 counts as an absent
+        // key only if it has the store's revision.
         bool isKeyAbsent =
             operation.Kind == OperationKind.Get
             && response.StatusCode == HttpStatusCode.NotFound
@@ -230,6 +232,7 @@ internal sealed class NodeConnection : IDisposable
             };
         }
 
+        // A failed read has no effect. A failed write may have been applied, unless the node says otherwise.
         if (response.StatusCode != HttpStatusCode.OK && !isKeyAbsent)
         {
             return operation with
@@ -276,6 +279,8 @@ internal sealed class NodeConnection : IDisposable
         Parse(body, ApiJson.Default.TransactionResponse) switch
         {
             { Succeeded: true } result => operation with { Changed = true, Revision = result.Revision },
+
+            // The failure branch has read the key, and found either no item or one.
             { Responses: [{ Get.Items: ([] or [not null]) and var items }] } result => operation with
             {
                 Changed = false,
@@ -304,12 +309,10 @@ internal sealed class NodeConnection : IDisposable
 
         // A truncated page covers the range only up to its last key.
         string? end = page.More && items.Length > 0 ? items[^1].Key + "\0" : operation.End;
-        return operation with
-        {
-            Items = items,
-            End = end,
-            Revision = operation.AtRevision >= 0 ? RevisionOf(response) : page.Revision,
-        };
+
+        // The history needs the store's current revision, but the page of a historical read names the past one.
+        long revision = operation.AtRevision >= 0 ? RevisionOf(response) : page.Revision;
+        return operation with { Items = items, End = end, Revision = revision };
     }
 
     private static T Parse<T>(byte[] body, JsonTypeInfo<T> type) =>

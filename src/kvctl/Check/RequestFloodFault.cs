@@ -22,7 +22,7 @@ internal sealed class RequestFloodFault(CheckRunOptions options, Stopwatch clock
 
     /// <summary>
     /// Each transaction is padded with a failure branch that puts a 1 MiB value. The failure branch never runs, so the
-    /// padding fills the log but not the store.
+    /// padding fills the log but not the store. These bytes are the shared tail of each transaction's JSON.
     /// </summary>
     private readonly Lazy<byte[]> _ballast = new(() =>
         Encoding.ASCII.GetBytes(
@@ -130,6 +130,8 @@ internal sealed class RequestFloodFault(CheckRunOptions options, Stopwatch clock
         };
         request.Content.Headers.ContentType = new("application/json");
         (bool IsOk, byte[] Body)? response = await connection.SendAsync(request);
+
+        // A write with an unknown outcome is not recorded, because its key may or may not exist.
         if (response is (bool isOk, byte[] body) && (isOk || NodeConnection.SaysNotApplied(body)))
         {
             _outcomes[key] = isOk;

@@ -64,6 +64,7 @@ internal sealed class WatchEventChecker(RaftStoreClient client, string prefix) :
             Problem = $"the watch has seen revision {_newestRevision}, but not yet {last}";
         }
 
+        // An incomplete watch cannot be compared: every write after its end would look missed.
         return Problem is null ? [.. Errors(history, writes).Take(MaxErrors)] : [];
     }
 

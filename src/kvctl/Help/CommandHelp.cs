@@ -128,7 +128,10 @@ internal static class CommandHelp
             )
         );
 
-    /// <summary>A command's own options.</summary>
+    /// <summary>
+    /// A command's own options, each with its short names first. Leaves out <c>--help</c> and <c>--version</c>, which
+    /// are the options with an action.
+    /// </summary>
     public static IEnumerable<(string Name, string Text)> Options(Command command) =>
         command
             .Options.Where(option => option.Action is null)

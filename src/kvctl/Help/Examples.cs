@@ -425,6 +425,10 @@ internal static class Examples
                 .Where(example => Calls(example, command) && !command.Subcommands.Any(child => Calls(example, child)))
         );
 
+    /// <summary>
+    /// Whether the example's command line, which follows its comment line, calls the command. The added spaces make
+    /// only whole words match: "kvctl lock" is not in "kvctl locks".
+    /// </summary>
     private static bool Calls(string example, Command command) =>
         $"{example[example.IndexOf('\n')..]} ".Contains(command.FullName() + " ");
 }

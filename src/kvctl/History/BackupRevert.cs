@@ -50,28 +50,31 @@ internal sealed class BackupRevert(Session session, KeyRange range) : IRevert
     )
     {
         using BackupArchive archive = options.Open(session, target, cancellationToken);
-        ClusterId? chosen = options.SourceCluster(session);
+
+        // The cluster whose backups the user chose with --source-cluster; null for this cluster.
+        ClusterId? source = options.SourceCluster(session);
 
         // Fail now if the cluster is down or the prefix is forbidden, and not after the download.
         await session.Client.CountAsync(range, cancellationToken: cancellationToken);
         string? ownClusterId = (
             await session.Client.Maintenance.ClusterAsync(cancellationToken: cancellationToken)
         ).ClusterId;
-        bool isOwn = chosen is null || chosen.ToString() == ownClusterId;
+        bool isOwn = source is null || source.ToString() == ownClusterId;
         if (isOwn)
         {
             to = await ResolveIfRecentAsync(to, cancellationToken);
         }
 
         BackupCatalog catalog = await Task.Run(
-            () => chosen is null ? OwnCatalog(archive, ownClusterId) : ArchiveOptions.Catalogs(archive, chosen)[0],
+            () => source is null ? OwnCatalog(archive, ownClusterId) : ArchiveOptions.Catalogs(archive, source)[0],
             cancellationToken
         );
         long revision = await Task.Run(() => Load(archive, catalog, to, cancellationToken), cancellationToken);
         _previewed = await BackupComparison.ReadAsync(session.Client, range, _backup, cancellationToken);
         if (isOwn && to.Time is { } time && revision == catalog.LastRevision && revision < _previewed.Revision)
         {
-            // No archived change is later than the time, so the changes that were not archived may be earlier.
+            // The backups end before the requested time, and the cluster has changed since. Nothing tells whether those
+            // changes came before or after that time.
             throw new BackupException(
                 BackupError.InDoubt,
                 $"the backups end at revision {revision}, so at {Moment.Format(time)}, the store was at one of "
@@ -184,6 +187,8 @@ internal sealed class BackupRevert(Session session, KeyRange range) : IRevert
             KeysOnly = true,
             Now = DateTime.UtcNow,
         };
+
+        // These files only give the total size for the progress notes.
         IEnumerable<ArchiveFile> files = catalog
             .Plan(point)
             .Where(file => point.Time is null || file.Time <= point.Time);

@@ -27,6 +27,7 @@ internal sealed class KeyHistory(Session session, ReadOnlyMemory<byte> key)
     {
         while (await ReadAsync(until, cancellationToken) is { } result)
         {
+            // The revision of the latest put or deletion; 0 if the key has neither.
             long revision = result.Entry?.ModRevision ?? result.DeletedRevision ?? 0;
             if (revision <= (since ?? 0))
             {
@@ -44,6 +45,7 @@ internal sealed class KeyHistory(Session session, ReadOnlyMemory<byte> key)
             until = revision - 1;
         }
 
+        // The loop ends here only if a read hit a compacted revision.
         IsCompacted = true;
     }
 

@@ -75,6 +75,8 @@ internal sealed class LogCommand
                 return ExitCode.Ok;
             }
 
+            // The log ended before the limit. Without --since, that may be because older revisions are compacted.
+            // Revision 1 is the empty store, so compacting it hides no change.
             long compacted = 0;
             if (bounds.Since is null)
             {

@@ -105,6 +105,8 @@ internal sealed class RevertCommand
             : KeyRange.Prefix(session.PrefixBytes(name));
         Moment to = _to.GetValue(session)!;
         string? target = _fromBackup.GetValue(session);
+
+        // The options of the backup archive mean nothing without a backup.
         if (
             target is null
             && _archive.All.FirstOrDefault(option => session.Parsed.GetResult(option) is { Implicit: false })
@@ -144,6 +146,7 @@ internal sealed class RevertCommand
         }
         catch (BackupException failure)
         {
+            // The message was written for kvctl backup restore, where the option has another name.
             string message = failure.Message.Replace("with --revision", "with --to");
             if (_archive.SourceCluster(session) is null)
             {
@@ -164,6 +167,8 @@ internal sealed class RevertCommand
         RevertResult preview = revert.Preview;
         string word = TextFormat.ShellWord(_prefix.GetValue(session));
         bool isExact = _exact.GetValue(session);
+
+        // Revision 1 is the empty store.
         if (preview is { To: <= 1, Deletes: > 0 })
         {
             session.Note("the whole store was still empty at that moment");
@@ -209,6 +214,7 @@ internal sealed class RevertCommand
             )
         )
         {
+            // The user declined, which shares exit code 1 with "not found".
             return ExitCode.NotFound;
         }
 

@@ -90,6 +90,7 @@ internal static class DelCommand
             session.Print($"would delete {TextFormat.Count(count, "key")}{warning}\n");
         }
 
+        // A dry run also gives the warning that the deletion could not be undone.
         if (!range.IsOneKey)
         {
             await CheckUndoAsync(session, range.Start, cancellationToken);
@@ -110,6 +111,7 @@ internal static class DelCommand
             return Report(session, await session.Client.DeleteAsync(range.Start, cancellationToken: cancellationToken));
         }
 
+        // Ask only before a deletion that may be final, and only on a terminal. A script just gets the warning.
         DeletionResponse? undoable = await CheckUndoAsync(session, range.Start, cancellationToken);
         if (
             undoable is null
@@ -117,6 +119,7 @@ internal static class DelCommand
             && !await yes.ConfirmAsync(session, "Delete the keys anyway?", cancellationToken)
         )
         {
+            // The user declined, which shares exit code 1 with "not found".
             return ExitCode.NotFound;
         }
 

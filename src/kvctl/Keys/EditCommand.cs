@@ -71,6 +71,9 @@ internal sealed class EditCommand
         string name = _key.GetValue(session);
         byte[] key = Session.KeyBytes("key", name);
         StoreEntry? stored = await session.Client.GetAsync(key, cancellationToken: cancellationToken);
+
+        // A missing key that ends in a slash and has keys below it was meant as a prefix. Give a hint instead of
+        // creating it.
         if (
             stored is null
             && name.EndsWith('/')
@@ -80,6 +83,7 @@ internal sealed class EditCommand
             return ExitCode.NotFound;
         }
 
+        // A new key starts empty. Its mod revision is 0, so the save requires that it still does not exist.
         stored ??= new StoreEntry(key, default);
         if (!DiffPrinter.IsText(stored.Value.Span))
         {
@@ -88,15 +92,16 @@ internal sealed class EditCommand
             );
         }
 
+        // The draft is the file that the user edits. It is kept for as long as it may hold text that the store lacks.
         string draft = CreateDraft(stored);
-        bool keepsDraft = true;
+        bool hasUnsavedText = true;
         try
         {
             _isEditorOpen = true;
             int editorCode = await RunEditorAsync(session, draft, cancellationToken);
             _isEditorOpen = false;
             byte[] edited = await ReadDraftAsync(draft, stored.Value);
-            keepsDraft = !stored.Value.Span.SequenceEqual(edited);
+            hasUnsavedText = !stored.Value.Span.SequenceEqual(edited);
             if (editorCode != 0)
             {
                 throw new UsageException(
@@ -104,7 +109,7 @@ internal sealed class EditCommand
                 );
             }
 
-            if (!keepsDraft)
+            if (!hasUnsavedText)
             {
                 session.Note(
                     "the value is unchanged, so nothing was saved. A graphical editor must wait for its window, as with EDITOR='code --wait'"
@@ -114,12 +119,12 @@ internal sealed class EditCommand
 
             cancellationToken.ThrowIfCancellationRequested();
             int code = await SaveAsync(session, stored, edited, cancellationToken);
-            keepsDraft = code != ExitCode.Ok;
+            hasUnsavedText = code != ExitCode.Ok;
             return code;
         }
         finally
         {
-            if (keepsDraft && File.Exists(draft))
+            if (hasUnsavedText && File.Exists(draft))
             {
                 session.Note($"your text is kept in {draft}");
                 session.Note(
@@ -145,6 +150,7 @@ internal sealed class EditCommand
             session.Note($"warning: {mistake}");
             if (!await _yes.ConfirmAsync(session, "Save it anyway?", cancellationToken))
             {
+                // The user declined, which shares exit code 1 with "not found".
                 return ExitCode.NotFound;
             }
         }
@@ -153,6 +159,8 @@ internal sealed class EditCommand
         {
             Condition = WriteCondition.IfRevision(stored.ModRevision),
             Lease = stored.Lease == 0 ? null : stored.Lease,
+
+            // Without it, a retry after a lost response would mistake our own write for a conflict.
             IdempotencyKey = FreshKey.Create(),
         };
         try

@@ -69,6 +69,8 @@ internal static class PutCommand
                 ),
                 _ => throw new UsageException("give either a VALUE or --file, not both"),
             };
+
+            // In curl and in Consul, @FILE means the content of the file.
             if (text is ['@', .. var name] && File.Exists(name))
             {
                 session.Note($"put: the value is the text '{text}'; to store the file's content, use --file {name}");
@@ -93,6 +95,8 @@ internal static class PutCommand
             }
 
             PutResult result = await session.Client.PutAsync(keyBytes, bytes, putOptions, cancellationToken);
+
+            // An empty value that was typed is meant. An empty file or pipe is probably an accident.
             if (result.Applied && bytes.Length == 0 && text != "")
             {
                 session.Note(

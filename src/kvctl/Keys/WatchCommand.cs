@@ -46,6 +46,9 @@ internal static class WatchCommand
                 _ => throw new UsageException("give either a key, or --prefix"),
             };
             IAsyncEnumerable<WatchUpdate> updates = session.Client.WatchAsync(range, wanted, cancellationToken);
+
+            // A watch from a future revision would look stuck, so say what it waits for. The list only serves to learn
+            // the store's revision.
             if (wanted.FromRevision is { } first)
             {
                 ListOptions one = new() { PageSize = 1, KeysOnly = true };
@@ -56,7 +59,8 @@ internal static class WatchCommand
                 }
             }
 
-            // The watch must not wait for the hint, or it would miss the changes made meanwhile.
+            // If the key is really a prefix, suggest --prefix. The watch must not wait for that hint, or it would miss
+            // the changes made meanwhile.
             using var ended = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
             Task hinting = name is null
                 ? Task.CompletedTask

@@ -141,6 +141,7 @@ internal static class ClusterCommand
         var cluster = new ClusterManager(context, new NodeSupervisor(context));
         try
         {
+            // The parser accepts kvctl's global options everywhere. Refuse all but this command's own.
             if (
                 parsed.Tokens.FirstOrDefault(token =>
                     token is { Type: TokenType.Option, Value: not ("--tls" or "--zones" or "-f" or "--read-replica") }
@@ -153,7 +154,7 @@ internal static class ClusterCommand
                 );
             }
 
-            // Otherwise a nested kvctl command would refuse a bad value only after this command has changed something.
+            // Validate the timeout now. A nested kvctl command would refuse it only after this one has made changes.
             if (context.Io.Variable("KVCTL_TIMEOUT") is { } timeout)
             {
                 Durations.Parse("KVCTL_TIMEOUT", timeout);

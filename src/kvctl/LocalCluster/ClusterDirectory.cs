@@ -261,9 +261,11 @@ internal sealed partial class ClusterDirectory(string root)
     [GeneratedRegex(@"^[A-Za-z0-9][A-Za-z0-9._-]{0,62}(=-?[0-9]{1,6})?\z")]
     private static partial Regex ZoneEntry();
 
+    /// <summary>Matches the identity file of a node that has become part of a cluster.</summary>
     [GeneratedRegex("\"state\": *\"formed\"")]
     private static partial Regex FormedState();
 
+    /// <summary>Finds the member id in a node's identity file.</summary>
     [GeneratedRegex("(?<=\"node\": *)[1-9][0-9]*")]
     private static partial Regex MemberId();
 }

@@ -10,6 +10,7 @@ namespace RaftStore.Kvctl.LocalCluster;
 /// </summary>
 internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supervisor)
 {
+    /// <summary>Leaves room for the peer ports of five nodes, which start 100 above the base port.</summary>
     private const int MaxBasePort = 65430;
 
     private static readonly TimeSpan LeaderTimeout = TimeSpan.FromSeconds(15);
@@ -66,7 +67,8 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
 
         _isStarting = true;
 
-        // A node that has lost its data is refused. It goes last, because the others must run to replace it.
+        // Launch throws for a node that has lost its data. Launch such a node last, because the others must run before
+        // the user can replace it.
         Array.ForEach([.. _cluster.Nodes.OrderBy(node => !Directory.Exists(_cluster.Data(node)))], supervisor.Launch);
         await supervisor.WaitUntilReadyAsync(_cluster.Nodes);
         _cluster.MarkBootstrapped();
@@ -200,6 +202,8 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
 
         // A node's name is "n" and its number.
         int node = int.Parse(nodes.Find(word).Name.AsSpan(1));
+
+        // kvctl check passes the address of the node that it means. Refuse another cluster's node of the same name.
         if (
             context.Io.Variable(ClusterContext.NodeAddressVariable) is { } address
             && !address.EndsWith($":{_cluster.ClientPort(node)}")
@@ -269,7 +273,7 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
             ?? throw new ClusterException($"n{node} is not running; start it with: {context.Invocation} start {node}");
         process.Resume();
 
-        // IsPaused still has the state from before the call.
+        // NodeProcess is a snapshot, so IsPaused tells whether the node was paused before the call.
         context.Print(process.IsPaused ? $"n{node} is running again." : $"n{node} was not paused.");
         return Task.CompletedTask;
     }
@@ -346,16 +350,15 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
     /// </summary>
     private async Task WaitForZonesAsync()
     {
-        for (
-            var waited = Stopwatch.StartNew();
-            _cluster.Zones is not null && waited.Elapsed < NodeSupervisor.ReadyTimeout;
-            await Task.Delay(NodeSupervisor.PollInterval, context.Cancellation)
-        )
+        var waited = Stopwatch.StartNew();
+        while (_cluster.Zones is not null && waited.Elapsed < NodeSupervisor.ReadyTimeout)
         {
             if (await context.ListMembersAsync() is [_, ..] members && members.All(member => member.Zone is not null))
             {
                 return;
             }
+
+            await Task.Delay(NodeSupervisor.PollInterval, context.Cancellation);
         }
     }
 
@@ -390,6 +393,8 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
         try
         {
             Directory.CreateDirectory(_cluster.Root);
+
+            // Make certificates for every possible node, so that nodes can be added later.
             string[] init =
             [
                 "tls",

@@ -39,7 +39,8 @@ internal sealed class ClusterMembership(ClusterContext context, NodeSupervisor s
         string oldData = _cluster.Data(node) + ".replaced";
 
         // An earlier attempt to replace the node may already have replaced the member and moved its data aside.
-        if (!File.Exists(_cluster.RunFile(node, "joins")) || !Directory.Exists(oldData))
+        bool isResuming = File.Exists(_cluster.RunFile(node, "joins")) && Directory.Exists(oldData);
+        if (!isResuming)
         {
             // The old node is killed only after the cluster has accepted the replacement. The --force option is needed
             // because the old node may still be running.
@@ -119,6 +120,7 @@ internal sealed class ClusterMembership(ClusterContext context, NodeSupervisor s
             );
         }
 
+        // An earlier attempt may have left a token of this name. If not, the deletion fails silently.
         await context.QueryAsync(["token", "delete", $"n{node}-joins"], TextWriter.Null);
         string token = await context.QueryAsync(["token", "create", $"n{node}-joins", "--role", "joins", "--ttl", "1h"])
             ?? throw new ClusterException($"n{node} got no token to join with; the reason is above.");
@@ -141,6 +143,7 @@ internal sealed class ClusterMembership(ClusterContext context, NodeSupervisor s
             await WaitUntilVoterAsync(node);
         }
 
+        // The node has joined, so it no longer needs its token.
         if (File.Exists(_cluster.RunFile(node, "token")))
         {
             await context.QueryAsync(["token", "delete", $"n{node}-joins"]);

@@ -80,7 +80,7 @@ internal sealed class NodeSupervisor(ClusterContext context)
             );
         }
 
-        // The server refuses unknown RAFTSTORE_ variables.
+        // The server inherits this process's environment, and refuses unknown RAFTSTORE_ variables.
         Environment.SetEnvironmentVariable(ClusterContext.NodeAddressVariable, null);
         if (!_cluster.TryStart(node, FindServer()))
         {
@@ -146,7 +146,8 @@ internal sealed class NodeSupervisor(ClusterContext context)
     private async Task<List<string>> WaitForProbeAsync(string path, TimeSpan timeout, params int[] nodes)
     {
         using var probe = new NodeProbe(_cluster.ReadTls(), context.Cancellation);
-        for (var waited = Stopwatch.StartNew(); ; await Task.Delay(NodeProbe.Interval, context.Cancellation))
+        var waited = Stopwatch.StartNew();
+        while (true)
         {
             List<string> waiting = [];
             foreach (int node in nodes)
@@ -177,6 +178,8 @@ internal sealed class NodeSupervisor(ClusterContext context)
             {
                 return waiting;
             }
+
+            await Task.Delay(NodeProbe.Interval, context.Cancellation);
         }
     }
 

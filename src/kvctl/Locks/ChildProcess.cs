@@ -12,7 +12,9 @@ internal static partial class ChildProcess
     /// <summary>The errno for a directory.</summary>
     private const int IsDirectory = 21;
 
+    /// <summary>X_OK, for access(2).</summary>
     private const int ExecuteAccess = 1;
+
     private const int BrokenPipeSignal = 13;
     private const int TerminateSignal = 15;
     private const int StopSignal = 19;

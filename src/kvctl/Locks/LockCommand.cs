@@ -9,6 +9,9 @@ namespace RaftStore.Kvctl.Locks;
 /// <summary>
 /// <c>kvctl lock</c> holds a lock, optionally while a command runs. <c>kvctl elect</c> campaigns in an election.
 /// </summary>
+/// <remarks>
+/// Both exit with 1, which is <see cref="ExitCode.NotFound"/>, if they do not get the lock or lose it.
+/// </remarks>
 internal static class LockCommand
 {
     /// <summary>How long the command waits silently before it prints what it is waiting for.</summary>
@@ -133,6 +136,7 @@ internal static class LockCommand
             return null;
         }
 
+        // If more words were typed from COMMAND on than COMMAND received, the parser has taken some of them.
         int typedWords = parsed.Tokens.SkipWhile(token => !ReferenceEquals(token, first)).Count();
         return typedWords > words.Count
             ? $"some arguments after '{first.Value}' could be kvctl's own; write kvctl lock NAME [options] -- COMMAND"
@@ -270,6 +274,7 @@ internal static class LockCommand
         }
         catch (AggregateException)
         {
+            // The lock was lost or the user interrupted, and killing the process tree failed.
             session.Note($"a process of '{file}' could not be killed, and runs on without the lock. Stop it yourself");
             return ExitCode.NotFound;
         }

@@ -78,6 +78,7 @@ internal static class LocksCommand
 
     private static IEnumerable<string[]> RowsOf(LockQueueInfo queue)
     {
+        // In the queue of a semaphore or a reader-writer lock, the holder of a place may still be waiting.
         yield return RowOf(queue.Name, queue.InQueue == true ? "holder or waiter" : "holder", queue.Holder);
         foreach (LockClaimInfo waiter in queue.Waiters)
         {

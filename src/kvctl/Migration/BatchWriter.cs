@@ -39,6 +39,7 @@ internal static class BatchWriter
                     return (false, null);
                 }
 
+                // Say how to undo the run right after its first batch, because it may stop at any later one.
                 if (done == 0 && !plan.IsAtomic)
                 {
                     string scope = prefix.IsEmpty
@@ -75,6 +76,7 @@ internal static class BatchWriter
     }
 
     /// <summary>Applies changes that fit into one transaction. A key that has a lease is never deleted.</summary>
+    /// <param name="mustBeUnchanged">True to require that no key has changed since it was compared.</param>
     /// <returns>The revision; null if a condition failed.</returns>
     private static async Task<long?> CommitAsync(
         Session session,
@@ -92,6 +94,7 @@ internal static class BatchWriter
         TxnBuilder transaction = session.Client.Txn();
         if (mustBeUnchanged)
         {
+            // Otherwise a retry after a lost response would mistake our own write for a conflict.
             transaction.WithIdempotencyKey(FreshKey.Create());
         }
 

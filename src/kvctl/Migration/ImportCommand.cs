@@ -85,6 +85,8 @@ internal static class ImportCommand
             options is { Format: FileFormat.Ndjson, IsDryRun: false, Prunes: false } || file.Count == 0
                 ? new(file.Puts, file.Count, Deletes: 0, Unchanged: null)
                 : await CompareAsync(session, file, options, cancellationToken);
+
+        // An atomic import needs no size check: if anything is too large, the cluster refuses all of it.
         if (options.IsDryRun || !plan.IsAtomic)
         {
             await CheckSizesAsync(session, plan, cancellationToken);
@@ -92,6 +94,7 @@ internal static class ImportCommand
 
         if (options.Format == FileFormat.Ndjson && file.Count > 0)
         {
+            // Clients that move here from another store must not see the revision go back.
             await BumpIfMigratingAsync(session, file, options.IsDryRun, cancellationToken);
         }
 
@@ -130,6 +133,7 @@ internal static class ImportCommand
         CancellationToken cancellationToken
     )
     {
+        // Start with a put for each key of the file. Then drop the puts that change nothing, and add the deletes.
         Dictionary<ByteSequence, ImportChange> changes = file
             .Puts.Reverse()
             .DistinctBy(put => put.Key)
@@ -144,6 +148,7 @@ internal static class ImportCommand
                 .SelectMany(page => page.Entries)
         )
         {
+            // Only the diff of a dry run needs the old values, so a real import does not keep them in memory.
             StoreEntry? before = options.IsDryRun ? stored : null;
             if (changes.TryGetValue(stored.Key, out ImportChange? put) && stored.Value.Span.SequenceEqual(put.Value))
             {
@@ -278,13 +283,13 @@ internal static class ImportCommand
     )
     {
         RaftStoreClient client = session.Client;
-        string reason;
+        string whyNot;
         try
         {
             ListOptions one = new() { PageSize = 1, KeysOnly = true };
             if ((await client.ListPageAsync(KeyRange.All, one, cancellationToken: cancellationToken)).Entries.Count > 0)
             {
-                reason = "the store has keys already";
+                whyNot = "the store has keys already";
             }
             else if (
                 await client
@@ -296,7 +301,7 @@ internal static class ImportCommand
                     .AnyAsync(cancellationToken)
             )
             {
-                reason =
+                whyNot =
                     "that would compact the history of deleted keys, which kvctl log shows and kvctl revert can restore";
             }
             else
@@ -318,13 +323,13 @@ internal static class ImportCommand
         }
         catch (RaftStoreException refused) when (refused.Status == 403)
         {
-            reason = "this account may not raise it";
+            whyNot = "this account may not raise it";
         }
 
         if (!isDryRun)
         {
             session.Note(
-                $"the revision is not raised ({reason}). Restart any clients that move here from another store"
+                $"the revision is not raised ({whyNot}). Restart any clients that move here from another store"
             );
         }
     }

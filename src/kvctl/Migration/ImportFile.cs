@@ -47,6 +47,8 @@ internal sealed record ImportFile(IEnumerable<ImportChange> Puts, long Count, by
     )
     {
         IEnumerable<ImportChange> puts = Parse(session, input, options, cancellationToken);
+
+        // The folder is --prefix with a final slash; empty without --prefix.
         byte[] folder = FileFormat.AsFolder(session, options.Prefix);
         long count = 0;
         long keysInFolder = 0;
@@ -80,7 +82,7 @@ internal sealed record ImportFile(IEnumerable<ImportChange> Puts, long Count, by
             return new(puts, count, common[..(common.Span.LastIndexOf((byte)'/') + 1)].ToArray());
         }
 
-        // An export in these formats has full keys. Importing it to the same prefix must not add the prefix a second
+        // An ndjson or Consul export has full keys. Importing it to the same prefix must not add the prefix a second
         // time.
         if (options.Format != FileFormat.Json && keysInFolder > 0)
         {

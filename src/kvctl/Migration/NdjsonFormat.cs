@@ -35,7 +35,13 @@ internal static class NdjsonFormat
             }
 
             (ImportChange? put, string? fault) = Parse(line);
-            fault = line.Contains(Substitute) ? "is not UTF-8 text" : fault ?? put!.Fault;
+            if (line.Contains(Substitute))
+            {
+                fault = "is not UTF-8 text";
+            }
+
+            // A well-formed line may still have a key or a value of a size that no cluster accepts.
+            fault ??= put!.Fault;
             if (fault is not null)
             {
                 throw new UsageException($"line {number} of {what} {fault}");
@@ -66,7 +72,8 @@ internal static class NdjsonFormat
                 "base64" => (new ImportChange(key.GetBytesFromBase64(), value.GetBytesFromBase64()), null),
 
                 // The HTTP API's items have no encoding, and are base64. But a handwritten key such as "name" is valid
-                // base64 too, and decodes to garbage.
+                // base64 too, and decodes to garbage. So assume base64 only for an item of the API, which has a
+                // modRevision, or for a key that decodes to text.
                 null when item.TryGetProperty("modRevision", out _) || Utf8.IsValid(key.GetBytesFromBase64()) => (
                     new ImportChange(key.GetBytesFromBase64(), value.GetBytesFromBase64()),
                     null

@@ -8,7 +8,9 @@ namespace RaftStore.Kvctl.Migration;
 /// </summary>
 internal sealed class NestedJsonReader(JsonFile file)
 {
+    /// <summary>The .NET configuration paths so far, such as <c>Limits:Max</c>, to detect duplicates.</summary>
     private readonly HashSet<string> _paths = new(StringComparer.OrdinalIgnoreCase);
+
     private readonly List<ImportChange> _puts = [];
     private readonly List<string> _keysWithoutValue = [];
 

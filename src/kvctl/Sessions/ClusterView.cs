@@ -5,6 +5,11 @@ using RaftStore.Kvctl.Terminal;
 namespace RaftStore.Kvctl.Sessions;
 
 /// <summary>The status of one cluster, gathered from every endpoint and every member.</summary>
+/// <remarks>
+/// A view is taken in three steps: ask each endpoint for its status, ask one node for the member list, and ask the
+/// members that no endpoint covered. The responses are then merged into one row per member. An endpoint that belongs to
+/// another cluster is "foreign", and gets no row.
+/// </remarks>
 internal sealed class ClusterView(
     string? clusterId,
     ClusterStatus? cluster,
@@ -86,6 +91,10 @@ internal sealed class ClusterView(
     }
 
     /// <summary>Describes an unfinished rolling upgrade and its next step; null if no upgrade is in progress.</summary>
+    /// <remarks>
+    /// The rules version fixes how the cluster applies commands. A new build keeps to the old rules until the upgrade
+    /// is finalized.
+    /// </remarks>
     public (string State, string Advice)? PendingUpgrade
     {
         get
@@ -145,18 +154,18 @@ internal sealed class ClusterView(
     /// <exception cref="RaftStoreException">Every node denies access or has an untrusted certificate.</exception>
     public static async Task<ClusterView> TakeAsync(Session session, CancellationToken cancellationToken)
     {
-        TimeSpan first = new[] { session.Timeout, 2 * session.ConnectTimeout, MaxFirstTimeout }.Min();
-        ClusterView view = await TakeAsync(session, first, failed: [], cancellationToken);
-        if (!view.HasReachableNode && first < session.Timeout)
+        TimeSpan shortTimeout = new[] { session.Timeout, 2 * session.ConnectTimeout, MaxFirstTimeout }.Min();
+        ClusterView view = await TakeAsync(session, shortTimeout, failed: [], cancellationToken);
+        if (!view.HasReachableNode && shortTimeout < session.Timeout)
         {
-            view = await TakeAsync(session, session.Timeout - first, failed: [], cancellationToken);
+            view = await TakeAsync(session, session.Timeout - shortTimeout, failed: [], cancellationToken);
         }
 
         MemberRow[] failed = [.. view.Rows.Where(row => row.Failure is not null)];
         if (view.HasReachableNode && !view.HasReachableLeader && failed.Length > 0)
         {
             // During the wait for a frozen node, the others may have elected a leader.
-            view = await TakeAsync(session, first, failed, cancellationToken);
+            view = await TakeAsync(session, shortTimeout, failed, cancellationToken);
         }
 
         return view;
@@ -266,6 +275,7 @@ internal sealed class ClusterView(
         return reported > now ? reported - now : TimeSpan.Zero;
     }
 
+    /// <summary>Whether access was denied or TLS failed, as opposed to a node that is down.</summary>
     private static bool IsRejection(RaftStoreException? failure) =>
         failure
             is { Status: 401 or 403 }
@@ -335,6 +345,7 @@ internal sealed class ClusterView(
         var left = responses.ToList();
         foreach (ClusterMember member in cluster?.Members ?? [])
         {
+            // An endpoint that did not respond has not said who it is, so it is matched by its address.
             StatusResponse? response = left.Find(candidate => candidate.Is(member))
                 ?? left.Find(candidate =>
                     candidate.Status is null && AddressOf(member)?.Authority == candidate.Endpoint.Authority

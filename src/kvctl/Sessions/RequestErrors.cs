@@ -11,7 +11,8 @@ internal static class RequestErrors
         "The node's certificate or its CA has expired, or is not valid yet. Renew it, and check the clocks.";
 
     /// <summary>
-    /// Maps the HTTP API parameters that appear in the server's error messages to the corresponding kvctl options.
+    /// Rewrites error messages for kvctl's users. HTTP API parameters become kvctl options, and sentences about an
+    /// unknown outcome are dropped, because <see cref="OutcomeOf"/> says that already.
     /// </summary>
     private static readonly (string Api, string Kvctl)[] Translations =
     [
@@ -63,6 +64,8 @@ internal static class RequestErrors
             { Code: RaftStoreErrorCode.WrongCluster or RaftStoreErrorCode.TimeInDoubt } => ExitCode.Usage,
             { IsDenied: true } => ExitCode.Denied,
             { Status: 409 or 412 } => ExitCode.ConditionFailed,
+
+            // A 404 without an error type is not the API's answer that something does not exist.
             { Status: 404, Type: null } => ExitCode.Unavailable,
             { Status: 404 } => ExitCode.NotFound,
             { Status: >= 400 and < 500 and not (408 or 429) } => ExitCode.Usage,

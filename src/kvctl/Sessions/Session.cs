@@ -24,6 +24,7 @@ internal sealed class Session : IDisposable
     /// <summary>True if standard output carries a file, so that results must go to standard error.</summary>
     private bool _isOutputTaken;
 
+    // These are lazy, so that a command reads certificates and credentials only if it needs them.
     private readonly Lazy<SslClientAuthenticationOptions?> _tls;
     private readonly Lazy<AuthenticationHeaderValue?> _authorization;
     private readonly Lazy<TokenFile?> _tokenFile;
@@ -117,11 +118,8 @@ internal sealed class Session : IDisposable
     /// <exception cref="RaftStoreException">No node responds.</exception>
     public async Task<ClusterStatus?> WaitForLeaderAsync(CancellationToken cancellationToken)
     {
-        for (
-            var waited = Stopwatch.StartNew();
-            waited.Elapsed < Timeout;
-            await Task.Delay(TimeSpan.FromMilliseconds(200), cancellationToken)
-        )
+        var waited = Stopwatch.StartNew();
+        while (waited.Elapsed < Timeout)
         {
             if (
                 await Client.Maintenance.ClusterAsync(cancellationToken: cancellationToken) is
@@ -130,6 +128,8 @@ internal sealed class Session : IDisposable
             {
                 return cluster;
             }
+
+            await Task.Delay(TimeSpan.FromMilliseconds(200), cancellationToken);
         }
 
         return null;

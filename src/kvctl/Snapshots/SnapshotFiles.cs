@@ -24,6 +24,10 @@ namespace RaftStore.Kvctl.Snapshots;
 internal sealed record RestoreTarget(string Data, string Name, string Peer, long? Bump, DataKeyFile KeyFile);
 
 /// <summary><c>snapshot inspect</c> and <c>snapshot restore</c>: work on snapshot files, without any node.</summary>
+/// <remarks>
+/// A file is one of three kinds: a RaftStore snapshot, a snapshot that etcd wrote, or a file in etcd's format that
+/// RaftStore wrote. Only the last kind has an <c>Origin</c>, which describes the cluster that it came from.
+/// </remarks>
 internal static class SnapshotFiles
 {
     private const string NoProtection =
@@ -48,7 +52,7 @@ internal static class SnapshotFiles
                     ? EtcdSnapshot.Read(files, path, checksOnly: true, skipsHash, progress)
                     : null;
 
-                // A file in etcd's format has an origin only if RaftStore wrote it.
+                // etcd itself wrote this file.
                 if (etcd is { Origin: null })
                 {
                     session.Warn(etcd.Warnings);
@@ -85,6 +89,10 @@ internal static class SnapshotFiles
                 EtcdSnapshot? etcd = EtcdSnapshot.Recognizes(files, path)
                     ? EtcdSnapshot.Read(files, path, checksOnly: false, skipsHash, progress)
                     : null;
+
+                // A file in etcd's format is loaded by now. A RaftStore snapshot is read twice: to check it, and to
+                // load it. The backup is null if etcd wrote the file, so there is no cluster id or last entry to
+                // continue from.
                 BackupFile? backup = etcd is null
                     ? Read(files, path, target.KeyFile, reader => BackupFile.Check(reader, path, progress))
                     : etcd.Origin;
@@ -188,8 +196,8 @@ internal static class SnapshotFiles
     }
 
     /// <summary>
-    /// Passes the file's path to <c>run</c>, or that of a copy that can be read in any order, and turns errors into
-    /// exit codes.
+    /// Calls <c>run</c> with the path of a seekable, uncompressed file and with a progress callback, and turns errors
+    /// into exit codes. A stream or a compressed file is first copied to a temporary file.
     /// </summary>
     /// <param name="createTemporary">Creates the file for a copy.</param>
     private static async Task<int> WithFileAsync(

@@ -44,6 +44,8 @@ internal static class DiffPrinter
         }
 
         string hunks = Hunks(before, after);
+
+        // An empty value that was created or deleted has no lines to show. The header says it all.
         if (before is null or [] && after is null or [])
         {
             return hunks;
@@ -51,6 +53,7 @@ internal static class DiffPrinter
 
         return hunks.Length switch
         {
+            // Different bytes can look the same once they are escaped.
             0 => OneLine("Values"),
             > MaxCharacters => OneLine("Large values"),
             _ => hunks,
@@ -78,8 +81,8 @@ internal static class DiffPrinter
 
     private static string Hunks(byte[]? before, byte[]? after)
     {
-        // Most values lack a final line break, so that is not marked. If only one value has it, it shows as an empty
-        // last line.
+        // Most values lack a final line break, so the diff does not mark that. Cut the line break if every value that
+        // exists ends in one. If only one of two values has it, it shows as an empty last line.
         int cut = before is null or [_, .., (byte)'\n'] && after is null or [_, .., (byte)'\n'] ? 1 : 0;
         string diff = UnidiffRenderer.GenerateUnidiff(TextOf(before), TextOf(after), ignoreWhitespace: false);
 

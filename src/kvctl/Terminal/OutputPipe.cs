@@ -48,6 +48,8 @@ internal sealed class OutputPipe : SequentialStream
 
         try
         {
+            // Opening blocks until the pipe has a reader, and cannot be cancelled. So it runs on another thread, and
+            // only the wait for it is cancelled.
             Task<FileStream> opening = Task.Run(
                 () => new FileStream(path, FileMode.Open, FileAccess.Write, FileShare.ReadWrite, bufferSize: 0),
                 cancellationToken

@@ -77,6 +77,7 @@ internal sealed class CommandLineParser
             return true;
         }
 
+        // The only other action is --version.
         if (result.Action is not null)
         {
             result.Invoke(new InvocationConfiguration { Output = output });

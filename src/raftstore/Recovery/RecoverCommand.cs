@@ -77,6 +77,7 @@ internal static class RecoverCommand
             throw new SettingsException($"{Name}: {Describe(parsed)}");
         }
 
+        // The user asked for --help or --version.
         if (parsed.Action is not null)
         {
             parsed.Invoke(new InvocationConfiguration { Output = output });
@@ -187,6 +188,8 @@ internal static class RecoverCommand
             bump
         ) ?? throw new SettingsException($"{Name}: {RevisionBump.TooHigh} Give a smaller --bump-revision.");
         RecoveryReport.Write(output, path, state, plan);
+
+        // The operator must accept a possible loss with --before-entry. Without it, this throws unless it is a dry run.
         if (mayLoseEntries && beforeIndex is null)
         {
             ExplainHowToAcceptLoss(path, keyFile, state.Last.Index + 1, isDryRun, output);

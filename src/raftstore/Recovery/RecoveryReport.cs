@@ -4,6 +4,10 @@ using RaftStore.Node.Recovery;
 namespace RaftStore.Daemon.Recovery;
 
 /// <summary>Shows an operator what a data directory holds, what may be missing, and what a recovery would do.</summary>
+/// <remarks>
+/// Entries can be missing from the recovered state for two reasons. "Skipped" entries are given up by the operator,
+/// with <c>--before-entry</c>. "Lost" entries are cut off by damage to the files.
+/// </remarks>
 internal static class RecoveryReport
 {
     /// <summary>Writes the report.</summary>
@@ -151,6 +155,7 @@ internal static class RecoveryReport
             next = entry.Id.Index + 1;
         }
 
+        // If the list of readable entries is complete, the rest is unreadable. If it was cut short, that is unknown.
         if (readable.Count < QuorumLossRecovery.MaxListed)
         {
             WriteUnreadable(output, next, last);

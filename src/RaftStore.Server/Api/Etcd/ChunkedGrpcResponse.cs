@@ -65,7 +65,8 @@ internal sealed class ChunkedGrpcResponse
 
             chunk.Write(bytes.Span);
 
-            // WriteChunk encodes the next items, and returns false while more remain.
+            // WriteChunk encodes the next items, and returns false while more remain. After each flush, other long
+            // reads get a turn, and the caller's permissions are checked again.
             while (items?.WriteChunk(chunk, field) == false || chunk.WrittenCount >= ResponseMemoryLimiter.ChunkBytes)
             {
                 await FlushAsync(context, chunk);
@@ -115,6 +116,7 @@ internal sealed class ChunkedGrpcResponse
             return;
         }
 
+        // Any operation may hold a deferred list. So encode the transaction without them, and then add each one.
         Add(transaction with { Responses = null });
         foreach (ResponseOp operation in operations)
         {

@@ -12,6 +12,10 @@ namespace RaftStore.Server.Api.Etcd;
 /// A placeholder in a response for items that are still in the store. The items are encoded directly from the store
 /// while the client reads. To a serializer, a deferred list looks empty.
 /// </summary>
+/// <remarks>
+/// A range is read twice: first to measure it, because a gRPC message begins with its length, and then to send it. A
+/// range that is not in key order must also be sorted in memory, which needs a reservation.
+/// </remarks>
 internal sealed class DeferredKeyValueList : List<KeyValue>
 {
     /// <summary>
@@ -47,6 +51,8 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
         MemoryLimiter responses
     )
     {
+        // Find out how much memory the sort needs. That may take several time slices. An internal call has no HTTP
+        // response to stream into, so it reserves nothing and reads all items at once.
         long sortingBytes = 0;
         while (call.Http is not null && !cursor.TryMeasureSorting(out sortingBytes))
         {
@@ -70,6 +76,7 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
         {
             RangeResponse { Kvs: DeferredKeyValueList items } => [items],
             DeleteRangeResponse { PrevKvs: DeferredKeyValueList items } => [items],
+            // The condition is only a shortcut: puts have no lists.
             TxnResponse { Responses: { } parts } when parts.Exists(part => part.ResponsePut is null) =>
                 parts.SelectMany(part =>
                     In(part.ResponseRange ?? part.ResponseDeleteRange ?? (object?)part.ResponseTxn)
@@ -96,9 +103,9 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
     public bool WriteChunk(IBufferWriter<byte> target, int field)
     {
         int written = 0;
-        _isWritten =
-            _isWritten
-            || _cursor.VisitSlice(
+        if (!_isWritten)
+        {
+            _isWritten = _cursor.VisitSlice(
                 (in KvItemSpan item) =>
                 {
                     if (written >= ResponseMemoryLimiter.ChunkBytes)
@@ -110,6 +117,8 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
                     return true;
                 }
             );
+        }
+
         if (_isWritten)
         {
             // Free what the cursor holds, because the response may have thousands of other ranges.

@@ -86,6 +86,7 @@ internal sealed class EtcdAuthService(
     /// </summary>
     public async Task<HeaderResponse> ChangePasswordAsync(EtcdCall call, UserChangePasswordRequest request)
     {
+        // The callback returns the new hash and no error. A null hash keeps the present one.
         Problem? refused = await auth.PutUserAsync(
             call.Service,
             request.Name ?? "",
@@ -109,6 +110,8 @@ internal sealed class EtcdAuthService(
     public async Task<AuthRolesResponse> GetUserAsync(EtcdCall call, AuthNameRequest request)
     {
         AuthView rules = await ReadAsync(call, RequiredPermission.Authenticated);
+
+        // To read about anybody else, the caller needs the Auth permission. The second read checks that.
         if (rules.FindUser(request.Name ?? "")?.Number != call.Service.Caller.Account)
         {
             rules = await ReadAsync(call, RequiredPermission.Auth);
@@ -149,6 +152,8 @@ internal sealed class EtcdAuthService(
         ChangeAsync(call, [request.User, request.Role], rules =>
         {
             AuthAccount user = FindUser(rules, request.User);
+
+            // As in etcd, the role root can be granted without being created first.
             string role = request.Role == AuthRole.Root ? AuthRole.Root : FindRole(rules, request.Role).Name;
             return AuthChangeResult.Put(rules, user with { Roles = [.. user.Roles.Where(name => name != role), role] });
         });

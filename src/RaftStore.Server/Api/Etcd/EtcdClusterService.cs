@@ -20,6 +20,7 @@ internal sealed class EtcdClusterService(
     /// </summary>
     public async Task<MembersResponse> ListAsync(EtcdCall call, MemberListRequest request)
     {
+        // The read only waits until this node is up to date. Its result is not used.
         if (request.Linearizable && (await store.ReadAsync(call.Service, default)).Problem is { } refused)
         {
             throw EtcdErrors.Of(refused);
@@ -132,6 +133,7 @@ internal sealed class EtcdClusterService(
             Name = member.IsNameless ? null : member.Name,
             PeerUrls = [(settings.PeerTls is null ? "http://" : "https://") + member.PeerAddress],
             ClientUrls = member.ClientAddress.Length > 0 ? [member.ClientAddress] : null,
+            // etcd adds a voter at once. Here it is a learner until it has caught up, but it is listed as a voter.
             IsLearner = configuration.IsLearner(member.Id) && (!member.AutoPromote || member.IsSpare),
         };
 

@@ -84,12 +84,16 @@ internal sealed class EtcdElectionService(
     /// </summary>
     public async Task ObserveAsync(EtcdCall call, LeaderRequest request, IServerStreamWriter<LeaderResponse> responses)
     {
+        // Each pass of the loop sends the current leader, or waits for the first one, and then follows its key.
+        // sentRevision is the mod revision of the last message, and keeps a version from being sent twice. The local
+        // function SendLeaderAsync sets revision to the one after which the watch must begin.
         long sentRevision = 0;
         long revision = 0;
         while (true)
         {
             if (await SendLeaderAsync() is not { } leader)
             {
+                // The changes to wait for were compacted, so read the leader again.
                 continue;
             }
 
@@ -150,6 +154,8 @@ internal sealed class EtcdElectionService(
         EtcdErrors.ThrowIfAny(read.Problem);
         KvView view = read.View!;
         view.Demand(LockClaim.RangeOf(name.Span));
+
+        // Look up only the length of the value at first, so that its memory is reserved before it is copied.
         LeaderResponse response = new() { Header = node.HeaderAt(view.Revision) };
         if (
             view.Locks.Holder(name.Span) is not { } holder
@@ -245,6 +251,7 @@ internal sealed class EtcdElectionService(
                 throw node.Status.Leader.IsNone ? EtcdErrors.NoLeader() : EtcdErrors.Stalled();
             }
 
+            // The timeout does not end the stream. The read then returns no messages, and the loop goes on.
             await reader.ReadAsync(messages, TimeSpan.FromMinutes(1), call.Cancelled);
             foreach (WatchedChange change in messages.SelectMany(message => message.Changes))
             {

@@ -23,7 +23,10 @@ internal sealed class EtcdInterceptor(NodeService node, Authorizer permissions, 
     /// <summary>A stream ends after this many election timeouts without a leader.</summary>
     private const int MaxTimeouts = 3;
 
-    /// <summary>Tells the connection that a gRPC call was admitted, unless anybody may make that call.</summary>
+    /// <summary>
+    /// Tells the connection that a gRPC call was admitted, which lifts its limit on stream resets. A call that anybody
+    /// may make does not count.
+    /// </summary>
     public static void NoteGrpcCall(HttpContext context, ApiRequest request)
     {
         if (request.Permission != RequiredPermission.None)
@@ -38,6 +41,7 @@ internal sealed class EtcdInterceptor(NodeService node, Authorizer permissions, 
     /// </summary>
     public void Check(HttpContext context, ApiRequest request, object message)
     {
+        // The caller may have lost its permission while the message was arriving.
         EtcdErrors.ThrowIfAny(request.Recheck());
         if (
             message is not (EmptyRequest or RangeRequest { Serializable: true })
@@ -79,6 +83,9 @@ internal sealed class EtcdInterceptor(NodeService node, Authorizer permissions, 
         Task revoked = caller.IsAuthenticated
             ? permissions.WhenDeniedAsync(caller, static granted => granted.IsAuthenticated, end.Token)
             : leaderLostOrCancelled;
+
+        // Whatever ends the stream first, stop the other tasks. Then report the cause, in this order: a lost
+        // credential, the handler's own result, the shutdown, a cancelled call, and otherwise the lost leader.
         Task first = await Task.WhenAny(responding, leaderLostOrCancelled, revoked);
         bool hasLostCredential =
             caller.IsAuthenticated

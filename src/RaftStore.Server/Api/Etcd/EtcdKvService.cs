@@ -17,6 +17,8 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
     {
         RangeQuery query = EtcdMessages.ToQuery(request);
         call.Service.Audit?.Note(query.Range, KeyAccess.Read);
+
+        // A plain get of one key is the common case. It skips the range cursor, and responds on the event loop.
         bool isSingleKey = request.RangeEnd.IsEmpty && query is { IsSimple: true, CountOnly: false, KeysOnly: false };
         ReadOutcome read = isSingleKey
             ? await store.ReadAsync(call.Service, ConstraintsOf(request), ContinuationThread.EventLoop)
@@ -52,6 +54,7 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
                 await fairness.NextTimeSlice(call.Service.Caller);
             }
 
+            // While a long response is sent, the caller's permission for this range is checked again.
             call.Http?.Features.Get<ApiRequest>()?.ListedRange = query.Range;
             response = await ReadAsync(call, reader.Read(query), store) with { Header = header };
             return response;
@@ -71,6 +74,8 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
     {
         RangeQuery query = EtcdMessages.ToQuery(request);
         call.Service.Audit?.Note(query.Range, KeyAccess.Read);
+
+        // A stream may read a past revision, but only in ascending key order and without filters.
         if (!(query with { Revision = 0 }).IsSimple)
         {
             string what = query is { Order: RangeSortOrder.Key, IsDescending: false }

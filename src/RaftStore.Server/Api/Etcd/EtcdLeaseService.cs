@@ -63,6 +63,10 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
     }
 
     /// <summary>Renews leases until the client ends the stream. Responses are in the order of the requests.</summary>
+    /// <remarks>
+    /// Renewals run concurrently. Each one waits for the one before it to respond, so their tasks form a chain, and
+    /// awaiting the last one awaits them all. The first failure cancels the rest, and is thrown at the end.
+    /// </remarks>
     public async Task KeepAliveAsync(
         EtcdCall call,
         IAsyncStreamReader<LeaseKeepAliveRequest> requests,
@@ -170,6 +174,8 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
     {
         KvView view = await ReadAsync(call, new ReadConstraints(IsStale: node.Status.IsLeaderless));
         using IDisposable? copying = await ReserveAsync(call, (long)view.Table<LeasesView>().LeaseCount * ItemBytes);
+
+        // The list is all or nothing: the caller must be allowed to read every lease.
         AccountPermissions permissions = view.Permissions;
         if (!permissions.IsUnrestricted && !view.Table<LeasesView>().All.All(lease => lease.MayBeReadBy(permissions)))
         {
@@ -193,8 +199,9 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
         long? renewedMs = previous.IsCompleted ? null : node.Host.Clock.NowMs;
         await previous;
 
-        // A renewal in memory can overtake one that waits for the log. The client counts the TTL from the response, so
-        // it gets only the time that is left.
+        // The leader renews some leases in memory and others through the log, so this renewal may have finished long
+        // before the previous one. The client counts the TTL from the response, so it gets only the time that is left.
+        // If too little is left, the lease is renewed again.
         long nowMs = node.Host.Clock.NowMs;
         long waitedMs = nowMs - (renewedMs ?? nowMs);
         long lateMs = waitedMs > MaxLateMs ? waitedMs : 0;

@@ -181,6 +181,7 @@ internal sealed class EtcdMaintenanceService(
             throw EtcdErrors.NotLeader();
         }
 
+        // etcd's ids have 64 bits, and ours have 32. An id that does not fit belongs to no member.
         NodeId target = new(unchecked((uint)request.TargetId));
         if (
             target.Value != request.TargetId

@@ -10,6 +10,10 @@ namespace RaftStore.Server.Api.Etcd;
 /// Maps each method of etcd's API to a gRPC endpoint and to JSON gateway endpoints. All endpoints of one method share a
 /// handler and a policy.
 /// </summary>
+/// <remarks>
+/// Unary gRPC calls bypass the gRPC library, and go to <see cref="UnaryGrpcHandler"/> (ADR 58). Only streams use the
+/// library. It treats this class as their service, and asks for them in <see cref="OnServiceMethodDiscovery"/>.
+/// </remarks>
 internal sealed class EtcdMethodMapper(
     EtcdInterceptor interceptor,
     JsonGateway gateway,
@@ -129,6 +133,7 @@ internal sealed class EtcdMethodMapper(
             }
         }
 
+        // Map the streams, and wrap the library's handlers, so that their requests count against the memory budget.
         routes
             .MapGrpcService<EtcdMethodMapper>()
             .Add(endpoint =>

@@ -17,6 +17,8 @@ internal sealed class EtcdTxnService(NodeService node, KvService store, MessageM
         int parts = EtcdTxnValidator.Check(request);
         memory.HoldParts(call.Http, parts);
         KvTransaction transaction = ToTransaction(request);
+
+        // The size limit should not count what our own encoding adds to the request.
         int uncountedBytes = parts * PartOverheadBytes;
         ChangeOutcome outcome = await store.TransactAsync(
             call.Service with

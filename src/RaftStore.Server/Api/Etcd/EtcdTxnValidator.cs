@@ -37,6 +37,7 @@ internal static class EtcdTxnValidator
             return false;
         }
 
+        // Two keys with the same hash only cause the exact check to run.
         HashSet<ulong> hashes = new(branch.Count);
         return !branch.TrueForAll(operation =>
             operation.RequestPut is { } put

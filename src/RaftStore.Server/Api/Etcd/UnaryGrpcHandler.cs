@@ -153,6 +153,8 @@ internal sealed class UnaryGrpcHandler(
         BinaryPrimitives.WriteInt32BigEndian(frame[1..], encoded.WrittenCount);
         encoded.WrittenSpan.CopyTo(frame[PrefixBytes..]);
         body.Advance(PrefixBytes + encoded.WrittenCount);
+
+        // Keep the buffer for this thread's next response, unless it has grown large.
         _encoded = encoded.Capacity <= ResponseMemoryLimiter.ChunkBytes ? encoded : null;
     }
 

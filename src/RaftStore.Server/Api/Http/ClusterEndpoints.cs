@@ -63,6 +63,8 @@ internal sealed class ClusterEndpoints(
         [
             .. view.Members.Where(member => IsHealthy(view, member)).Select(member => member.Member.Id),
         ];
+
+        // Only the leader knows which members are up.
         Func<NodeId, bool>? isUp = view.FromLeader ? healthy.Contains : null;
         return common.WriteJson(
             context.Response,
@@ -92,6 +94,7 @@ internal sealed class ClusterEndpoints(
     /// <summary>Handles <c>GET /v1/status</c>: the status of this node.</summary>
     private async ValueTask<Problem?> StatusAsync(HttpContext context, ApiRequest request)
     {
+        // The applied index whose state hash the caller wants; -1 for the newest recorded hash.
         long at = Parameters.At.Of(request.Target) ?? -1;
         if (host.StatusOrNull is not { } status)
         {

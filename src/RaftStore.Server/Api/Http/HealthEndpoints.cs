@@ -87,7 +87,8 @@ internal sealed class HealthEndpoints(
             }
             else if (!isReady && check.Find() is null)
             {
-                // Only the probe's own read has failed, so the check's remedy would mislead.
+                // An earlier check has failed, and this one knows no fault of its own. Only its test read has failed,
+                // so its remedy would mislead.
                 report.Append($"[-]{check.Name} failed: See the check above.\n");
             }
             else if (isVerbose)
@@ -139,6 +140,7 @@ internal sealed class HealthEndpoints(
             return $"ALARM {alarm}";
         }
 
+        // As in etcd, a serializable check needs no leader. It fails only for a read replica with a problem.
         if (node.ReadReplicaProblem is not null || query["serializable"] == "true")
         {
             return node.ReadReplicaProblem?.Detail;

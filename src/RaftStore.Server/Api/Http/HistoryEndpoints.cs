@@ -10,7 +10,7 @@ using static RaftStore.Server.Requests.Parameters;
 
 namespace RaftStore.Server.Api.Http;
 
-/// <summary>Who changed what, and when; and undo.</summary>
+/// <summary>Who changed what, and when; and undo. A moment is a revision, an age or a time.</summary>
 internal sealed class HistoryEndpoints(KvService store, HistoryService history, BodyReader bodies, CommonHeaders common)
 {
     private const int DefaultRevisions = 100;
@@ -212,6 +212,7 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
         where T : class => outcome.Problem ?? common.WriteJson(context.Response, outcome.Body!, revision);
 
     /// <summary>Responds from a reader that checks the caller's permissions, unless the query is malformed.</summary>
+    /// <remarks>The reader is at the latest revision. Each handler looks up the moments in its query itself.</remarks>
     private async ValueTask<Problem?> ReadAsync(
         HttpContext context,
         ApiRequest request,

@@ -22,14 +22,23 @@ internal sealed class InspectionEndpoints(
 )
 {
     private const int DefaultLimit = 100;
+
+    /// <summary>How many keys, and how many clients, the traffic report lists.</summary>
     private const int MaxRanked = 20;
 
-    private static readonly KeyQuery ForLargest = new("this request", [Parameters.Prefix, Parameters.Consistency]);
-    private static readonly KeyQuery ForLocks = ForLargest with { Rows = [.. ForLargest.Rows, Parameters.Limit] };
-    private static readonly KeyQuery ForPrefixes = ForLocks with
-    {
-        Rows = [.. ForLocks.Rows, Parameters.Cursor, Parameters.AtMoment],
-    };
+    /// <summary>Completes the error message "'limit' does not apply to …".</summary>
+    private const string Purpose = "this request";
+
+    // The query parameters that each endpoint accepts.
+    private static readonly KeyQuery ForLargest = new(Purpose, [Parameters.Prefix, Parameters.Consistency]);
+    private static readonly KeyQuery ForLocks = new(
+        Purpose,
+        [Parameters.Prefix, Parameters.Consistency, Parameters.Limit]
+    );
+    private static readonly KeyQuery ForPrefixes = new(
+        Purpose,
+        [Parameters.Prefix, Parameters.Consistency, Parameters.Limit, Parameters.Cursor, Parameters.AtMoment]
+    );
 
     public void Map(IEndpointRouteBuilder app)
     {
@@ -60,16 +69,19 @@ internal sealed class InspectionEndpoints(
 
     /// <summary>Handles <c>GET /v1/prefixes</c>.</summary>
     private ValueTask<Problem?> PrefixesAsync(HttpContext context, ApiRequest request) =>
-        ReadAsync(context, request, ForPrefixes, async (prefix, read) =>
+        ReadAndRespondAsync(context, request, ForPrefixes, async (prefix, read) =>
         {
+            // The cursor is the first key of the page, in base64url. A missing cursor decodes to the empty key.
             string? cursor = Parameters.Cursor.Of(request.Target);
             if (!Base64Url.IsValid(cursor))
             {
                 return new Problem(ProblemType.InvalidCursor, "The cursor is damaged. Start again without it.");
             }
 
-            // Revision 0 is as empty as revision 1, but a RangeQuery would read it as the latest.
             KvReader reader = read.Reader!;
+
+            // The caller may ask for revision 0, the empty store. To a RangeQuery, 0 means the latest revision. So read
+            // revision 1, at which the store is also empty.
             long revision = Math.Max(read.Revision, 1);
             long keys = await reader
                 .Read(new Kv.RangeQuery(KeyQuery.RangeOf(request.Target)) { Revision = revision })
@@ -88,12 +100,14 @@ internal sealed class InspectionEndpoints(
                 [.. entries.Select(Describe)],
                 next is null ? null : Base64Url.EncodeToString(next)
             );
+
+            // The page names the revision that was listed, which may be in the past. The header names the latest.
             return common.WriteJson(context.Response, page, reader.View.Revision);
         });
 
     /// <summary>Handles <c>GET /v1/prefixes/largest</c>.</summary>
     private ValueTask<Problem?> LargestAsync(HttpContext context, ApiRequest request) =>
-        ReadAsync(context, request, ForLargest, async (prefix, read) =>
+        ReadAndRespondAsync(context, request, ForLargest, async (prefix, read) =>
         {
             PrefixUsage usage = await prefixes.MeasureAsync(read.Reader!, prefix, context.RequestAborted);
             return common.WriteJson(
@@ -104,17 +118,20 @@ internal sealed class InspectionEndpoints(
 
     /// <summary>Handles <c>GET /v1/locks</c>.</summary>
     private ValueTask<Problem?> LocksAsync(HttpContext context, ApiRequest request) =>
-        ReadAsync(context, request, ForLocks, async (prefix, read) =>
+        ReadAndRespondAsync(context, request, ForLocks, async (prefix, read) =>
         {
             KvView view = read.Reader!.View;
             List<HeldLock> locks = HeldLocks.List(read.Reader, prefix, LimitOf(request), out bool more);
-            LockQueueInfo[] queues = await Task.WhenAll(locks.Select(held => DescribeAsync(request.Call, held, view)));
+            LockQueueInfo[] queues = await Task.WhenAll(
+                locks.Select(held => DescribeLockAsync(request.Call, held, view))
+            );
             return common.WriteJson(context.Response, new LockList(queues, more), view.Revision);
         });
 
     /// <summary>Handles <c>GET /v1/traffic</c>.</summary>
     private ValueTask<Problem?> TrafficAsync(HttpContext context, ApiRequest request)
     {
+        // The samples cover all callers, so the report leaves out the keys that this caller may not read.
         TrafficEstimate sampled = traffic.Read();
         return new(
             common.WriteJson(
@@ -165,10 +182,12 @@ internal sealed class InspectionEndpoints(
 
     private static PrefixEntry Describe(PrefixNode entry) => new(entry.Key, entry.IsPrefix, entry.Keys, entry.Bytes);
 
-    private async Task<LockQueueInfo> DescribeAsync(ServiceCallContext call, HeldLock held, KvView view)
+    private async Task<LockQueueInfo> DescribeLockAsync(ServiceCallContext call, HeldLock held, KvView view)
     {
+        // The first claimant holds the lock, and the others wait for it. Only the leader may know how long a claim's
+        // lease has left, so all claims are described concurrently.
         LockClaimInfo[] claims = await Task.WhenAll(
-            held.Claimants.Select(claimant => DescribeAsync(call, claimant, view))
+            held.Claimants.Select(claimant => DescribeClaimAsync(call, claimant, view))
         );
         return new LockQueueInfo(
             held.Name,
@@ -180,7 +199,7 @@ internal sealed class InspectionEndpoints(
         );
     }
 
-    private async Task<LockClaimInfo> DescribeAsync(ServiceCallContext call, LockClaimant claimant, KvView view)
+    private async Task<LockClaimInfo> DescribeClaimAsync(ServiceCallContext call, LockClaimant claimant, KvView view)
     {
         KvLease lease = view.Table<LeasesView>().Find(claimant.Claim.Lease)!;
         long remainingMs = await leases.RemainingMsAsync(call, view, lease);
@@ -197,9 +216,10 @@ internal sealed class InspectionEndpoints(
     }
 
     /// <summary>
-    /// Checks the query, and responds for its prefix from a reader that checks the caller's permissions.
+    /// Checks the query, opens a reader that enforces the caller's permissions, and reserves memory for the response.
+    /// If all of that succeeds, calls <paramref name="respond"/> with the query's prefix and the read.
     /// </summary>
-    private async ValueTask<Problem?> ReadAsync(
+    private async ValueTask<Problem?> ReadAndRespondAsync(
         HttpContext context,
         ApiRequest request,
         KeyQuery query,
@@ -218,6 +238,8 @@ internal sealed class InspectionEndpoints(
                 IsInspection = true,
             }
         );
+
+        // SetStaleness also returns the error of a failed read. Each step runs only if those before it had no error.
         return KvReadHandler.SetStaleness(context.Response, read)
             ?? await store.Responses.HoldAsync(context, ResponseMemoryLimiter.ChunkBytes)
             ?? await respond(Parameters.Prefix.Of(request.Target) ?? [], read);

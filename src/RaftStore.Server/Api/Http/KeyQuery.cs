@@ -110,6 +110,7 @@ internal sealed record KeyQuery(string Purpose, Parameter[] Rows)
                 continue;
             }
 
+            // A name that no kind knows is left to CheckValues.
             int index = Parameter.IndexOf(Known, given.Name);
             if (index >= 0)
             {

@@ -29,6 +29,8 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
         bool keysOnly = Parameters.KeysOnly.IsSet(target);
         bool countOnly = Parameters.CountOnly.IsSet(target);
         string? cursorText = Parameters.Cursor.Of(target);
+
+        // A cursor holds a digest of its query, so that it cannot be used with another one.
         ulong digest = 0;
         ListCursor cursor = default;
         if (!countOnly)
@@ -67,6 +69,7 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
             range = cursor.Rest(range, reverse);
         }
 
+        // While a long response is sent, the caller's permission for this range is checked again.
         ApiRequest.Of(context).ListedRange = range;
         long revision = read.Revision;
         bool isStream = MediaTypes.Accepts(context.Request.Headers.Accept, MediaTypes.Ndjson);

@@ -235,6 +235,7 @@ internal sealed class KvReadHandler(KvService store, CommonHeaders common)
             return;
         }
 
+        // Between the slices of a long value, DemandAccess checks that the caller may still read this key.
         request.Received.ListedRange = KvRange.Only(request.Key);
 
         // Flush every slice. In a non-chunked response, Kestrel does not send bytes that are written after the last

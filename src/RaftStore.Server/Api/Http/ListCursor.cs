@@ -121,6 +121,7 @@ internal readonly record struct ListCursor(long Revision, ulong QueryDigest, Rea
             return this;
         }
 
+        // The cursor has the key's first bytes and its hash. Search the keys that begin with those bytes.
         KvRange alike = KvRange.Prefix(LastKey[..WholeKeyBytes]);
         RangeQuery query = new(range.Contains(alike) ? alike : range) { Revision = Revision, KeysOnly = true };
         await foreach (StoredItem item in reader.Read(query).ItemsAsync(context.NextTimeSlice))

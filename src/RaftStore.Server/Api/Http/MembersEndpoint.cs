@@ -95,6 +95,7 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
             return outcome.Problem;
         }
 
+        // If nothing changed, the requested member was already the leader.
         string? leader = outcome
             .Members.Find(outcome.Outcome.Result == AdminResult.Unchanged ? to : outcome.Outcome.Member)
             ?.Name;

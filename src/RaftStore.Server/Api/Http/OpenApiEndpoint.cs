@@ -101,6 +101,8 @@ internal sealed class OpenApiEndpoint(IServiceProvider services, CommonHeaders c
         OperationDescription described = metadata.OfType<OperationDescription>().Single();
         EndpointPolicy policy = metadata.OfType<EndpointPolicy>().Last();
         string method = context.Description.HttpMethod!;
+
+        // Besides the endpoint's own parameters, list those that middleware handles for it.
         List<Parameter> rows = [.. policy.Parameters!];
         if (policy.NodeState >= RequiredNodeState.Running)
         {

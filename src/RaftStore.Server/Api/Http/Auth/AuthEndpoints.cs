@@ -44,6 +44,9 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
         routes
             .MapGetAndHead("/v1/auth/users", auth.Show(common, AuthJson.ToUserList))
             .Describe<UserList>("List the users");
+
+        // OrSelf admits every user, so that they can change their own password. The handlers for GET and DELETE demand
+        // the Auth permission again.
         RouteGroupBuilder user = routes
             .MapGroup("")
             .RequirePermission(RequiredPermission.Auth | RequiredPermission.OrSelf);

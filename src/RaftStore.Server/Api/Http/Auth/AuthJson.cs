@@ -139,6 +139,7 @@ internal static class AuthJson
     /// <returns>Null if the permission is malformed.</returns>
     private static KeyPermission? ToPermission(RolePermission json)
     {
+        // Each bound may be given as text or in base64. Decode, below, clears this flag if a bound is malformed.
         bool isValid = true;
         var bounds = (
             Decode(json.Key, json.Key64),

@@ -87,7 +87,8 @@ internal sealed class MemberProxy(
         }
 
         // A client certificate cannot be forwarded. If the caller has only a certificate, ask the caller to log in,
-        // because the target member would just report missing credentials.
+        // because the target member would just report missing credentials. No login is needed if authentication is
+        // off, and this node has caught up enough to be sure of that.
         string? credentials = context.Request.Headers.Authorization is [{ Length: > 0 } given] ? given : null;
         if (
             credentials is null

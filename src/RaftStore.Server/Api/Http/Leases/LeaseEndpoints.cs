@@ -194,7 +194,7 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, Commo
             view.Demand(lease);
             request.Audit?.NoteKeysOf(lease, KeyAccess.Read);
             if (
-                Hold(context, lease.Keys.Take(LimitOf(request)).Select(key => key.Length), lease.KeyBytes) is
+                HoldIfLong(context, lease.Keys.Take(LimitOf(request)).Select(key => key.Length), lease.KeyBytes) is
                 { } overloaded
             )
             {
@@ -225,7 +225,7 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, Commo
         KvView view = read.View!;
         LeasesView table = view.Table<LeasesView>();
         if (
-            Hold(context, table.All.Take(LimitOf(request)).Select(_ => LeaseJsonBytes), table.MemoryBytes) is
+            HoldIfLong(context, table.All.Take(LimitOf(request)).Select(_ => LeaseJsonBytes), table.MemoryBytes) is
             { } overloaded
         )
         {
@@ -256,7 +256,7 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, Commo
     /// <param name="itemBytes">The size of each item of the response.</param>
     /// <param name="keptBytes">The memory to charge if the response is long.</param>
     /// <returns>Null, or the error to respond with.</returns>
-    private Problem? Hold(HttpContext context, IEnumerable<int> itemBytes, long keptBytes)
+    private Problem? HoldIfLong(HttpContext context, IEnumerable<int> itemBytes, long keptBytes)
     {
         long responseBytes = 0;
         foreach (int bytes in itemBytes)

@@ -7,6 +7,10 @@ using RaftStore.Services.Locks;
 namespace RaftStore.Server.Api.Http.Locks;
 
 /// <summary><c>/v1/locks/NAME</c>: acquires a lock, shows its holder, and releases it.</summary>
+/// <remarks>
+/// A claim is a caller's place in a lock's queue. A POST normally waits until its claim holds the lock. A detached POST
+/// only joins the queue, and the caller then waits with GET requests that name the claim's lease.
+/// </remarks>
 internal sealed class LockEndpoints(LockService locks, KvService store, BodyReader bodies, CommonHeaders common)
 {
     private const string Prefix = "/v1/locks/";

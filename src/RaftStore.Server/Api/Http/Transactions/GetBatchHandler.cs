@@ -36,6 +36,8 @@ internal sealed class GetBatchHandler(KvService store, CommonHeaders common)
         }
 
         List<ReadOnlyMemory<byte>> keys = [];
+
+        // All keys are decoded into one buffer. This is the part of it that is still unused.
         Memory<byte> free = new byte[json.Length];
         do
         {
@@ -65,6 +67,7 @@ internal sealed class GetBatchHandler(KvService store, CommonHeaders common)
         List<ReadOnlyMemory<byte>> keys
     )
     {
+        // Only the general path checks a fencing token.
         if (request.Guard?.Lock is not null)
         {
             return (IsFinished: false, Problem: null);

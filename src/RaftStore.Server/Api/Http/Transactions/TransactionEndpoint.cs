@@ -110,7 +110,7 @@ internal sealed class TransactionEndpoint(KvService store, BodyReader bodies, Co
         }
 
         // An ordinary error would tell the client that nothing was written. If the transaction contains writes, report
-        // instead that it ran but that its result is unavailable.
+        // instead that it ran but that its result is unavailable. A limit of 0 bytes turns the result into that report.
         return problem is null || onlyReads ? problem : OutcomeMapper.OfResult(outcome.Result.LimitTo(maxBytes: 0));
     }
 }

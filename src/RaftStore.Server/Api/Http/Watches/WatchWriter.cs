@@ -25,7 +25,8 @@ internal sealed class WatchWriter(PipeWriter writer, WatchStream stream)
     private static readonly StreamPipeWriterOptions LeaveOpen = new(leaveOpen: true);
 
     /// <summary>
-    /// True if the server has had to wait for the client to read, and the client has not caught up since.
+    /// True if the server has had to wait for the client to read, and the client has not caught up since. If the watch
+    /// then loses its history, it ends as "lagging" instead of "compacted".
     /// </summary>
     private bool _isSlow;
 
@@ -97,6 +98,7 @@ internal sealed class WatchWriter(PipeWriter writer, WatchStream stream)
                 batch.Write(encoded);
             }
 
+            // Before a long message, the batch is written too, so that the messages stay in order.
             if (isLong || batch.WrittenCount >= BatchBytes)
             {
                 writer.Write(batch.WrittenMemory.Span);
