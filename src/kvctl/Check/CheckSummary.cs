@@ -37,7 +37,7 @@ internal sealed record CheckSummary
 
     public required StateComparison States { get; init; }
 
-    /// <summary>Whether the watch missed a write, or reported a write that no client sent.</summary>
+    /// <summary>Whether a watch missed, repeated or reordered a write, or reported one that no client sent.</summary>
     public bool IsWatchWrong { get; init; }
 
     /// <summary>The number of watch events received.</summary>

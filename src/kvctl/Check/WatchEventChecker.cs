@@ -22,6 +22,9 @@ internal sealed class WatchEventChecker(RaftStoreClient client, string prefix) :
     private Task _watching = Task.CompletedTask;
     private long _newestRevision;
 
+    /// <summary>Describes the first event that repeated a revision or went back; null if there was none.</summary>
+    private string? _orderError;
+
     /// <summary>The number of changes received.</summary>
     public int Count => _seen.Count;
 
@@ -59,6 +62,11 @@ internal sealed class WatchEventChecker(RaftStoreClient client, string prefix) :
 #pragma warning disable VSTHRD003 // This object started it.
         await _watching;
 #pragma warning restore VSTHRD003
+        if (_orderError is not null)
+        {
+            return [_orderError];
+        }
+
         if (Problem is null && _newestRevision < last)
         {
             Problem = $"the watch has seen revision {_newestRevision}, but not yet {last}";
@@ -112,7 +120,7 @@ internal sealed class WatchEventChecker(RaftStoreClient client, string prefix) :
             {
                 if (update.Revision <= _newestRevision)
                 {
-                    Problem = $"the watch showed revision {update.Revision} after {_newestRevision}";
+                    _orderError = $"the watch showed revision {update.Revision} after {_newestRevision}";
                     return;
                 }
 

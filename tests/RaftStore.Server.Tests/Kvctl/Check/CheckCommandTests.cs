@@ -187,10 +187,13 @@ public sealed class CheckCommandTests : IDisposable
         Assert.Equal(0, store.Keys);
     }
 
-    [Fact]
-    public async Task Check_WatchMissesWrites_ExitsWith6()
+    // Defect: a repeated revision only ended the watch, so the check passed.
+    [Theory]
+    [InlineData(0, "the watch missed revision")]
+    [InlineData(2, "the watch showed revision")]
+    public async Task Check_WatchMissesOrRepeatsWrites_ExitsWith6(int copies, string error)
     {
-        using FaultyStore store = new(_ => false) { WatchesMissChanges = true };
+        using FaultyStore store = new(_ => false) { CopiesOfTenthChange = copies };
         Shell.Ran ran = await Shell.RunAsync(
             [store.Endpoint],
             "check",
@@ -206,7 +209,7 @@ public sealed class CheckCommandTests : IDisposable
 
         Assert.Equal(6, ran.Code);
         Assert.StartsWith("linearizable, but a watch missed a write", ran.Text);
-        Assert.Contains("the watch missed revision", ran.Text);
+        Assert.Contains(error, ran.Text);
     }
 
     [Fact]

@@ -31,8 +31,8 @@ internal sealed class FaultyStore : IDisposable
 
     public Uri Endpoint => _server.Endpoint;
 
-    /// <summary>Whether watches miss every tenth change, but not the newest.</summary>
-    public bool WatchesMissChanges { get; init; }
+    /// <summary>How often watches show every tenth change, unless it is the newest. Anything but 1 is a fault.</summary>
+    public int CopiesOfTenthChange { get; init; } = 1;
 
     /// <summary>Sees each request first, one at a time. The store responds if this returns null.</summary>
     public Func<ScriptedRequest, Reply?>? Intercept { get; init; }
@@ -134,7 +134,8 @@ internal sealed class FaultyStore : IDisposable
         StringBuilder events = new($"event: progress\nid: {from - 1}\ndata: {{\"revision\":{from - 1}}}\n\n");
         for (long revision = Math.Max(from, 2); revision <= _store.Revision; revision++)
         {
-            if (!WatchesMissChanges || revision % 10 != 0 || revision == _store.Revision)
+            int copies = revision % 10 == 0 && revision < _store.Revision ? CopiesOfTenthChange : 1;
+            for (int copy = 0; copy < copies; copy++)
             {
                 string changes = string.Join(',', ChangesAt(revision));
                 events.Append(
