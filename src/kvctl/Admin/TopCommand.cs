@@ -19,14 +19,14 @@ internal static class TopCommand
         "lag",
         "sync p50",
         "sync p99",
-        "heap",
+        "memory",
         "keys",
         "data",
         "health",
     ];
 
     /// <summary>The columns to omit on a narrow terminal, least useful first.</summary>
-    private static readonly string[] OptionalColumns = ["sync p50", "data", "keys", "heap", "lag"];
+    private static readonly string[] OptionalColumns = ["sync p50", "data", "keys", "memory", "lag"];
 
     /// <summary>How long to count writes before the first table.</summary>
     private static readonly TimeSpan FirstInterval = TimeSpan.FromSeconds(1);
