@@ -186,10 +186,6 @@ internal sealed class SegmentPool(IFileSystem files, string directory, WalOption
         }
 
         long target = _firstSpare + _spareCount;
-        Invariant.Check(
-            sequence <= target || sequence >= _firstSpare,
-            $"segment {sequence} cannot become spare {target}"
-        );
         if (sequence != target)
         {
             files.Rename(path, WalDirectory.SegmentPath(directory, target));
