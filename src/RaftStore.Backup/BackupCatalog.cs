@@ -63,14 +63,19 @@ public sealed record BackupCatalog(
     /// for example after an interrupted upload. A file that changes only users or settings is redundant as soon as a
     /// later file exists.
     /// </summary>
-    public bool Replaces(ArchiveFile file) =>
-        file.After is { } after
-        && file != Manifest?.Last
-        && Follow(after, Changes.Where(other => other != file))
-            .Any(other =>
-                other.Revision >= file.Revision
-                && (after < file.Revision || other.Time >= file.Time || other == Manifest?.Last)
-            );
+    public bool Replaces(ArchiveFile file)
+    {
+        // Nothing makes up for a full backup, or for the newest file.
+        if (file.After is not { } after || file == Manifest?.Last)
+        {
+            return false;
+        }
+
+        bool changesKeys = after < file.Revision;
+        bool IsLater(ArchiveFile other) => other.Time >= file.Time || other == Manifest?.Last;
+        return Follow(after, Changes.Where(other => other != file))
+            .Any(other => other.Revision >= file.Revision && (changesKeys || IsLater(other)));
+    }
 
     /// <summary>
     /// The revisions that can be restored from verified backups, oldest first. Files that the cluster has found damaged
@@ -200,6 +205,8 @@ public sealed record BackupCatalog(
         string missing = Missing.FirstOrDefault(file => file.After is null && !why.Contains(file.Path)) is { } backup
             ? $". The backup {backup.Path} is missing or unreadable"
             : "";
+
+        // A backup that the cluster once found damaged is still listed, and may be intact after all.
         string more = Manifest?.Repaired.Overlaps(Backups) == true ? ". kvctl backup verify may find more" : "";
         return new BackupException(
             BackupError.NotFound,

@@ -14,7 +14,7 @@ namespace RaftStore.Configuration;
 /// </summary>
 /// <remarks>
 /// The loops are <see cref="RunAsync"/>, <see cref="ReloadAsync"/> and <see cref="SaveAsync"/>, in this order. While
-/// <see cref="Load"/> waits, the first loop does all three steps itself, so that their failures reach the caller. If
+/// <see cref="Load"/> waits, the first loop also applies and saves the values, so that failures reach the caller. If
 /// the store cannot be read then, the provider starts from the last good copy, or empty if it is optional, and keeps
 /// trying.
 /// </remarks>

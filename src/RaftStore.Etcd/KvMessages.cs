@@ -176,8 +176,7 @@ public sealed record DeleteRangeRequest
     public bool PrevKv { get; init; }
 
     /// <summary>
-    /// Makes the serializer omit an empty range end. etcd would read an empty field as "no upper bound", and only a
-    /// missing one as "only this key".
+    /// Makes the serializer omit an empty range end, as etcd's own clients do.
     /// </summary>
     public bool ShouldSerializeRangeEnd() => !RangeEnd.IsEmpty;
 }

@@ -262,7 +262,7 @@ internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
             TimeSpan interval = ClientContext.Min(_ttl / RenewalsPerTtl, MaxInterval);
             if (_isActive)
             {
-                // Renew a short TTL more often, so that the lease always has enough time left to survive a failover.
+                // Renew a short TTL more often, so that the lease has as much time as possible to survive a failover.
                 TimeSpan failoverInterval = ClientContext.Max(_ttl - FailoverTime, MinInterval);
                 interval = ClientContext.Min(interval, failoverInterval);
             }

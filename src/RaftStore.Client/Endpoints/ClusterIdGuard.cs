@@ -7,9 +7,9 @@ namespace RaftStore.Client;
 /// </summary>
 /// <remarks>
 /// Thread-safe. One round of asking is a comparison (<see cref="CompareAsync"/>). It fails if the endpoints name
-/// different clusters, unless one was restored from the other. An endpoint that gives no cluster id is silent. If at
-/// least half are silent, they may be the cluster that the user meant, so the client also checks them against the
-/// responding cluster's member list.
+/// different clusters, unless the client can follow a restore (<see cref="TryFollowRestore"/>). An endpoint that gives
+/// no cluster id is silent. If at least half are silent, they may be the cluster that the user meant, so the client
+/// also checks them against the responding cluster's member list.
 /// </remarks>
 internal sealed class ClusterIdGuard(
     ClientContext context,

@@ -135,8 +135,8 @@ internal sealed class JoinClient(
     {
         bool hasPlacement = settings.Zone.Length > 0 || settings.LeaderPriority != 0;
 
-        // A node that DNS has led here waits as a spare: it votes only once it fills a vacancy or replaces a dead
-        // voter.
+        // With --discover and a dead-member timeout, a future voter waits as a spare: it votes only once it fills a
+        // vacancy or replaces a dead voter.
         bool isSpare = settings is { Discover: not null, DeadMemberTimeoutMs: not null, IsReadReplica: false };
         AddMemberRequest member = new(
             settings.Name,

@@ -615,7 +615,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
             return;
         }
 
-        // If the error reveals an older copy, mark the directory, so that the next start refuses it too.
+        // If the error reveals an older copy, mark the directory (unless it is a read replica's) for the next start.
         Exception failure = OlderCopyGuard.Shows(exception)
             ? OlderCopyGuard.Refuse(_directory!, _settings, exception)
             : exception;

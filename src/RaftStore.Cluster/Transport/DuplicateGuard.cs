@@ -9,7 +9,8 @@ namespace RaftStore.Cluster.Transport;
 /// <remarks>
 /// The guard remembers the accepted process of each member. When another process shakes hands, the guard probes the
 /// address of the accepted one. If a different process than the newcomer responds there, the newcomer is a duplicate,
-/// and is refused for good. Otherwise the member has restarted or moved, and the newcomer takes its place.
+/// and is refused for good. If nobody responds, but the accepted process is still connected, the newcomer has to try
+/// again. Otherwise the member has restarted or moved, and the newcomer takes its place.
 /// </remarks>
 /// <param name="probe">
 /// Asks for a member at an address, and may block. Returns null if the member does not respond there.

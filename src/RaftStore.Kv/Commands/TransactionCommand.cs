@@ -187,7 +187,7 @@ internal readonly ref struct TransactionCommand(ReadOnlySpan<byte> encoded) : IC
             yield break;
         }
 
-        // No operation may be refused from here on, so they skip their own checks. Execute runs at the yield.
+        // The totals have passed, so the operations skip their own checks of quotas. Execute runs at the yield.
         entry.HasCheckedQuota = true;
         entry.Inline = cost.Inline;
         entry.ContinueWith(Execute(chosen, entry));

@@ -45,8 +45,8 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsSingleK
     public bool IsSession { get; init; }
 
     /// <summary>
-    /// If a lock request created the lease, the owner that it named, which may be empty; otherwise null. The owner is
-    /// not in the claim's key, because the key's value belongs to an election's candidate.
+    /// If a lock request created the lease, the label that it gave its holder, which may be empty; otherwise null. It is
+    /// unrelated to <see cref="Owner"/>. It is kept here, because an election uses the value of the claim's key.
     /// </summary>
     public string? LockOwner { get; init; }
 
@@ -58,14 +58,14 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsSingleK
 
     /// <summary>
     /// If a lock request created the lease, the fencing token of that request's claim (<see cref="Locks.LockClaim"/>);
-    /// otherwise 0. The lease may get other claims, which are not the owner's.
+    /// otherwise 0. The lease may get other claims, to which the label does not apply.
     /// </summary>
     internal long LockToken { get; init; }
 
-    /// <summary>True while the claim with <see cref="LockToken"/> exists. This follows from the keys.</summary>
+    /// <summary>True while the claim with <see cref="LockToken"/> exists. It is derived from the keys.</summary>
     internal bool HasClaim { get; init; }
 
-    /// <summary>The memory of the keys and the owner, in bytes.</summary>
+    /// <summary>The memory of the keys and the label, in bytes.</summary>
     internal long VariableBytes => KeySet.Bytes + (sizeof(char) * (LockOwner?.Length ?? 0));
 
     /// <summary>

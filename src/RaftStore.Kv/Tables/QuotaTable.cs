@@ -278,6 +278,7 @@ public sealed class QuotasView : TableView
     /// </summary>
     internal QuotasView WithoutUsage()
     {
+        // Reserved holds leftover bytes of 1.0.0-rc.1, which the hash covers too.
         ImmutableList<PrefixQuota> limits = Items.ConvertAll(quota =>
             quota with
             {

@@ -288,9 +288,10 @@ internal sealed class InputQueue(NodeOptions options)
     }
 
     /// <summary>
-    /// Pushes a read unless the stack is empty. The first read was admitted under the lock, so even a stopping loop
-    /// takes the stack.
+    /// Pushes a read without the lock, but only onto a stack that has one already. That first read was admitted under
+    /// the lock, so the loop will still take the stack, even if it is stopping.
     /// </summary>
+    /// <returns>False if the caller must take the lock, which then admits or refuses the read.</returns>
     private bool TryJoinReads(ReadWaiter read)
     {
         if (IsClosed || !TryCountWaiters(1))

@@ -4,9 +4,9 @@ using RaftStore.Node.Snapshots;
 namespace RaftStore.Node.Runtime;
 
 /// <summary>
-/// Passes clock ticks and completed log writes to the Raft core. Messages that need disk space also pass through this
-/// handler, which checks the free space first. All other messages reach the core directly from
-/// <see cref="InputRouter"/>. Event loop only.
+/// Passes clock ticks, completed log reads and writes, and events about peers, memory and shutdown to the Raft core. New
+/// entries also pass through this handler, which checks first that there is room for them. Most other messages reach
+/// the core directly from <see cref="InputRouter"/>. Event loop only.
 /// </summary>
 internal sealed class CoreInputHandler(
     LoopContext context,
@@ -52,13 +52,14 @@ internal sealed class CoreInputHandler(
         log.RefreshSpace();
 
         // A quarantined node takes no snapshot. Once one is overdue, its log counts as full until the leader has sent
-        // its own.
+        // its own. Any snapshot that is newer than ours will do.
         bool needsSnapshot = IsSnapshotOverdue(LogFullFactor);
         context.NeededSnapshotIndex = needsSnapshot ? snapshots.LatestIndex + 1 : 0;
         _core.Capacity = new Capacity(log.HasSpace && !needsSnapshot, !context.IsLowOnMemory);
         _core.Tick(context.NowMs);
     }
 
+    // A node whose state has diverged is quarantined.
     private bool IsSnapshotOverdue(int factor) => context.Divergence is not null && snapshots.IsLogLong(factor);
 
     private void Handle(AppendEntries append)

@@ -43,8 +43,8 @@ internal sealed class ReadyHandler(
         // Send before writing to disk, so that the peers and this node's disk work at the same time.
         foreach (Message message in ready.Messages)
         {
-            // A heartbeat without a round only announces a commit. It can wait until the end of the iteration, because
-            // the response to a forwarded write may make it redundant.
+            // A heartbeat without a round only announces a commit or a stall. It can wait until the end of the
+            // iteration, because the response to a forwarded write may make the announcement of a commit redundant.
             if (message is Heartbeat { ReadRound: 0 } announcement && context.Core.UnappliedBytes <= MaxQuickApplyBytes)
             {
                 context.Outbox.Defer(announcement);

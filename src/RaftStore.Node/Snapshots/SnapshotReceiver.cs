@@ -102,7 +102,7 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
     /// Records that the event loop has decided whether to load the last snapshot. The next snapshot is not checked
     /// while the last snapshot is still being loaded.
     /// </summary>
-    public void Decided() => _awaitsLoadDecision = false;
+    public void EndWaitForLoadDecision() => _awaitsLoadDecision = false;
 
     private void BeginChecking(InstallSnapshot last)
     {

@@ -113,7 +113,7 @@ public sealed class SnapshotWorker
         }
     }
 
-    /// <summary>Does the next piece of work: handles at most one chunk, or writes one snapshot.</summary>
+    /// <summary>Runs one job, or else one step of loading, checking or sending a snapshot.</summary>
     /// <returns>True if the worker did any work.</returns>
     /// <exception cref="StorageException">
     /// The disk failed for a reason other than lack of space, or a stored snapshot is damaged: the node must stop.
@@ -241,11 +241,11 @@ public sealed class SnapshotWorker
                 _receiver.Handle(receive.Chunk);
                 break;
             case LoadSnapshotJob load:
-                _receiver.Decided();
+                _receiver.EndWaitForLoadDecision();
                 _loader.Begin(load);
                 break;
             case SkipSnapshotLoadJob:
-                _receiver.Decided();
+                _receiver.EndWaitForLoadDecision();
                 break;
             case MarkQuarantineJob mark:
                 Mark(mark.Note);

@@ -248,7 +248,7 @@ internal sealed class Replicator
 
         foreach (Progress follower in _followers)
         {
-            // A follower can use the index only if it has been sent the whole log.
+            // A follower that still lacks entries learns the index from the AppendEntries that brings them.
             if (follower.SentCommitIndex < _state.CommitIndex && follower.Frontier == _state.Log.Last)
             {
                 follower.SentCommitIndex = _state.CommitIndex;

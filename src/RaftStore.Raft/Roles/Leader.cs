@@ -56,10 +56,9 @@ internal sealed class Leader : Role
             long index = State.Log.Last.Index;
             foreach (Progress follower in _replicator.Followers)
             {
-                if (
-                    !follower.IsReadReplica
-                    || (follower.NextIndex > State.Log.Base.Index && !_replicator.IsSuspended(follower))
-                )
+                bool readsFromDisk = follower.NextIndex <= State.Log.Base.Index;
+                bool isIgnored = follower.IsReadReplica && (readsFromDisk || _replicator.IsSuspended(follower));
+                if (!isIgnored)
                 {
                     index = Math.Min(index, follower.MatchIndex);
                 }
@@ -204,7 +203,7 @@ internal sealed class Leader : Role
                 break;
             case InstallSnapshotResponse response when response.LastIncluded.Index <= State.Log.Last.Index:
                 // The snapshot sender reports when the transfer ends. When an InstallSnapshot response arrives, the
-                // leader only records the follower's progress.
+                // leader only records the follower's progress. One beyond our log cannot be about our snapshot.
                 follower.SnapshotIndex = Math.Max(follower.SnapshotIndex, response.LastIncluded.Index);
                 follower.SnapshotOffsetBytes = response.NextOffsetBytes;
                 follower.IsCheckingSnapshot = response.IsChecking;
@@ -438,10 +437,10 @@ internal sealed class Leader : Role
         return new Follower(State);
     }
 
-    // A removed leader steps down once its removal is committed (thesis §4.2.2). A learner that won an election steps
-    // down once the first entry of its term is committed. A leader that is not a voter does not count towards the
-    // commit quorum. Before stepping down, the leader sends TimeoutNow to the best voter, so that the cluster need not
-    // wait for an election timeout.
+    // A removed leader steps down once its removal is committed (thesis §4.2.2). A learner may campaign as a last resort
+    // (CoreState.MayCampaign), and then steps down once the first entry of its term is committed. A leader that is not a
+    // voter does not count towards the commit quorum. Before stepping down, the leader sends TimeoutNow to the best voter,
+    // so that the cluster need not wait for an election timeout.
     private Role StepDownIfNotVoter()
     {
         if (State.IsVoter || !HasCommittedInTerm || State.ConfigurationIndex > State.CommitIndex)

@@ -187,6 +187,7 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
                 return (MembershipStatus.NameOrAddressTaken, null, member.Id);
             }
 
+            // Two members cannot keep one name, so the spare must replace that voter.
             if (member.Name == add.Name)
             {
                 replaces = member.Id;
@@ -242,11 +243,13 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
         }
 
         // CanHoldStore returns null while the answer is unknown. The promotion is then pending, not refused for good.
-        if (!force && state.CanHoldStore(learner.Id) is not true and var canHold)
+        bool? canHold = state.CanHoldStore(learner.Id);
+        if (!force && canHold != true)
         {
             return (canHold is null ? MembershipStatus.ChangePending : MembershipStatus.TooSmall, null);
         }
 
+        // Apart from the memory for the store, a voter needs disk space for its log.
         if (!force && !replicator[learner.Id].Capacity.InLog)
         {
             return (MembershipStatus.TooSmall, null);
@@ -297,6 +300,7 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
             return (MembershipStatus.ClaimedByAnother, null, update.Id);
         }
 
+        // A read replica can neither be a voter nor replace one. The refusal names the voter in question.
         if (update.MakesReadReplica && (Current.IsVoter(member.Id) || !member.Replaces.IsNone))
         {
             return (MembershipStatus.NotALearner, null, member.Replaces.IsNone ? member.Id : member.Replaces);

@@ -15,8 +15,8 @@ internal sealed class ClientConnections
     public static readonly TimeSpan KeepAliveTimeout = TimeSpan.FromMinutes(2);
 
     /// <summary>
-    /// The node's memory divided by this number is how many HTTP/2 streams one connection may open. That many streams
-    /// take a few percent of the memory. The streams of all connections together are limited by
+    /// The node's memory divided by this number is how many HTTP/2 streams one connection may open, from 512 to 16,384.
+    /// That many streams take a few percent of the memory. The streams of all connections together are limited by
     /// <see cref="Cluster.Limits.MemoryBudget.Streams"/>.
     /// </summary>
     private const int MemoryBytesPerStream = 512 << 10;

@@ -38,8 +38,8 @@ internal static class AccessPlan
             return new AuthChangeResult(null, problem);
         }
 
-        // The change also affects accounts that the file does not list: people of a changed issuer are deleted, and the
-        // remaining accounts lose the roles that no longer exist.
+        // The change also affects accounts that the file does not list: people whose issuer may now grant less are
+        // deleted, and the remaining accounts lose the roles that no longer exist.
         removals.AddRange(FindSignedOff(rules, after));
         after = rules.Preview(listed, removals);
         AuthRecord[] puts =

@@ -16,7 +16,8 @@ namespace RaftStore.Services.Auth;
 /// <remarks>
 /// There are three kinds of token: a machine token, a login (the token that a user gets for a password), and an
 /// issuer's JWT. The methods take an anonymous caller, which carries the request's address and connection, and return
-/// it with the account filled in. This node's state may be stale, so it catches up before it refuses a credential.
+/// it with the account filled in. This node's state may be stale, so it catches up before it refuses a password or an
+/// unknown token.
 /// </remarks>
 internal sealed class Authenticator(
     ReplicaHost host,

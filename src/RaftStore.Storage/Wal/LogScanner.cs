@@ -126,7 +126,7 @@ internal sealed class LogScanner
         _replayBuffer = replayBuffer;
         _sequences = WalDirectory.ListSegments(files, directory);
 
-        // Only a log that was never synced has offset 0. It has no durable end to reach.
+        // Offset 0 means that no sync is on record, so there is no durable end to reach.
         _passedDurableEnd = durable.Position.OffsetBytes == 0;
     }
 

@@ -119,8 +119,8 @@ internal sealed class OptionalWrites
         write is { Effect: KeyWriteEffect.Write, Requirement: RequiredKeyState.Absent };
 
     /// <summary>
-    /// The queue that a put or a deletion belongs in; null for a write that expects a revision, which
-    /// <see cref="FindConditional"/> looks up instead.
+    /// The queue that a put or a deletion belongs in; null for a put that expects a revision, or a deletion that
+    /// expects a known one. <see cref="FindConditional"/> looks those up instead.
     /// </summary>
     private static OptionalWriteKind? KindOf(KeyEvent write, KeyObservations facts)
     {

@@ -15,7 +15,7 @@ namespace RaftStore.Kvctl.Check;
 /// Four things run at once: the workers, which read and write keys and record the history; the coordination clients,
 /// which use leases, sessions, locks and a quota; the watches; and the fault driver. When the time is up, the run
 /// compares the nodes' states and checks what each part recorded. A violation decides the verdict. A "problem" is a
-/// line for the report, such as a fault that could not be healed.
+/// line for the report. A fault that could not be injected or healed is one, and also keeps the run from passing.
 /// </remarks>
 internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMembers members)
 {

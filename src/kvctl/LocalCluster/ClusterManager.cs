@@ -10,8 +10,8 @@ namespace RaftStore.Kvctl.LocalCluster;
 /// </summary>
 internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supervisor)
 {
-    /// <summary>Leaves room for the peer ports of five nodes, which start 100 above the base port.</summary>
-    private const int MaxBasePort = 65430;
+    /// <summary>Leaves room for the peer ports of all nodes, which start 100 above the base port.</summary>
+    private const int MaxBasePort = ushort.MaxValue - 100 - ClusterDirectory.MaxNodes;
 
     private static readonly TimeSpan LeaderTimeout = TimeSpan.FromSeconds(15);
 

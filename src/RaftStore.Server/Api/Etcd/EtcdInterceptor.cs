@@ -85,7 +85,7 @@ internal sealed class EtcdInterceptor(NodeService node, Authorizer permissions, 
             : leaderLostOrCancelled;
 
         // Whatever ends the stream first, stop the other tasks. Then report the cause, in this order: a lost
-        // credential, the handler's own result, the shutdown, a cancelled call, and otherwise the lost leader.
+        // credential, the shutdown, the handler's own result, a cancelled call, and otherwise the lost leader.
         Task first = await Task.WhenAny(responding, leaderLostOrCancelled, revoked);
         bool hasLostCredential =
             caller.IsAuthenticated

@@ -140,7 +140,7 @@ internal sealed class HealthEndpoints(
             return $"ALARM {alarm}";
         }
 
-        // As in etcd, a serializable check needs no leader. It fails only for a read replica with a problem.
+        // As in etcd, a serializable check needs no leader. A read replica with a problem fails either kind of check.
         if (node.ReadReplicaProblem is not null || query["serializable"] == "true")
         {
             return node.ReadReplicaProblem?.Detail;

@@ -126,6 +126,7 @@ internal sealed class KvEndpoints(KvService store, BodyReader bodies, CommonHead
 
     private static Problem? CheckRangeToDelete(RequestTarget target)
     {
+        // An empty prefix or start would mean every key. An empty end is refused later, like any malformed parameter.
         if (
             Parameters.Prefix.Of(target) is { Length: > 0 }
             || Parameters.Start.Of(target) is { Length: > 0 }
