@@ -112,10 +112,9 @@ internal sealed class HeldFile(IFileSystem files) : IFile
         string directory = path[..path.LastIndexOf('/')];
         lock (_gate)
         {
-            _wasTruncated |= File.LengthBytes < _minLengthBytes;
-            if (_wasTruncated)
+            if (CheckLength(path) is { } truncated)
             {
-                return $"another program has truncated {path}";
+                return truncated;
             }
 
             string temporary = DurableFiles.Combine(directory, CopyName);
@@ -130,6 +129,11 @@ internal sealed class HeldFile(IFileSystem files) : IFile
             }
 
             CopyTo(temporary, copied);
+            if (CheckLength(path) is { } truncatedMeanwhile)
+            {
+                return truncatedMeanwhile;
+            }
+
             files.Rename(temporary, path);
             Open(path, FileOpenMode.ReadWrite);
             return null;
@@ -144,6 +148,13 @@ internal sealed class HeldFile(IFileSystem files) : IFile
             _file?.Dispose();
             _file = null;
         }
+    }
+
+    /// <returns>Null unless another program has ever truncated the file.</returns>
+    private string? CheckLength(string path)
+    {
+        _wasTruncated |= File.LengthBytes < _minLengthBytes;
+        return _wasTruncated ? $"another program has truncated {path}" : null;
     }
 
     private void CopyTo(string path, Action copied)

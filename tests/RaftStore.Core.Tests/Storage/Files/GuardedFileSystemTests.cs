@@ -239,6 +239,23 @@ public sealed class GuardedFileSystemTests
         Directory.Delete(root, recursive: true);
     }
 
+    // Defect: only the length before the copy was checked, so a short copy took the file's place.
+    [Fact]
+    public void Rewrite_FileIsTruncatedWhileItIsCopied_PutsNothingInItsPlace()
+    {
+        string root = Directory.CreateTempSubdirectory("raftstore-storage-").FullName;
+        File.WriteAllBytes($"{root}/moved", new byte[8 << 20]);
+        HeldFile held = new(FileSystems.Default);
+        held.Open($"{root}/moved", FileOpenMode.ReadWrite);
+
+        string? obstacle = held.Rewrite($"{root}/original", copied: () => File.WriteAllBytes($"{root}/moved", []));
+
+        held.Close();
+        Assert.Contains("truncated", obstacle);
+        Assert.False(File.Exists($"{root}/original"));
+        Directory.Delete(root, recursive: true);
+    }
+
     /// <summary>
     /// The vote and the last entry with which a node would start; null if it would refuse the directory.
     /// </summary>
