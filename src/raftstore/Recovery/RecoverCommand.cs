@@ -192,7 +192,15 @@ internal static class RecoverCommand
         // The operator must accept a possible loss with --before-entry. Without it, this throws unless it is a dry run.
         if (mayLoseEntries && beforeIndex is null)
         {
-            ExplainHowToAcceptLoss(path, keyFile, state.Last.Index + 1, isDryRun, output);
+            string?[] flags =
+            [
+                $"--data {path}",
+                keyFile is null ? null : $"--data-key-file {keyFile}",
+                bump is null ? null : $"--bump-revision {bump}",
+                acceptsReadReplica ? "--from-read-replica" : null,
+                $"--before-entry {state.Last.Index + 1}",
+            ];
+            ExplainHowToAcceptLoss(path, string.Join(' ', flags.OfType<string>()), isDryRun, output);
         }
 
         if (isDryRun)
@@ -228,17 +236,9 @@ internal static class RecoverCommand
     /// Says how to accept the loss of entries. A script that expects an intact directory must not give them up unasked.
     /// </summary>
     /// <exception cref="DataDirectoryException">This is not a dry run.</exception>
-    private static void ExplainHowToAcceptLoss(
-        string path,
-        string? keyFile,
-        long firstLostIndex,
-        bool isDryRun,
-        TextWriter output
-    )
+    private static void ExplainHowToAcceptLoss(string path, string flags, bool isDryRun, TextWriter output)
     {
-        string keyFlag = keyFile is null ? "" : $" --data-key-file {keyFile}";
-        string advice =
-            $"To accept this loss, run: raftstore {Name} --data {path}{keyFlag} --before-entry {firstLostIndex}";
+        string advice = $"To accept this loss, run: raftstore {Name} {flags}";
         if (!isDryRun)
         {
             output.Flush();

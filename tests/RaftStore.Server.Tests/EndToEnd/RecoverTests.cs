@@ -122,7 +122,10 @@ public sealed class RecoverTests
         Assert.Matches(@"(?s)Lost to the damage: .*unreadable.*k29", offer.Output);
         Assert.DoesNotContain("No acknowledged write is missing", offer.Output);
         string firstLost = Regex.Match(offer.Output, @"--before-entry (\d+)").Groups[1].Value;
-        Assert.Equal((3, true), await RunAsync($"--before-entry {firstLost}", "--data", node.DataPath));
+
+        // Defect: the suggested command left out the other flags that were given.
+        string suggested = $"--bump-revision 5000 --before-entry {firstLost}";
+        Assert.Equal((3, true), await RunAsync(suggested, "--data", node.DataPath, "--bump-revision", "5000"));
         Assert.Equal((0, true), await RunAsync("Done. Cluster ", "--data", node.DataPath, "--before-entry", firstLost));
 
         node.Start();
