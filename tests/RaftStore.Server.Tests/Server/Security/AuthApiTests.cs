@@ -130,6 +130,13 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
         Assert.Equal(user == "root" ? 200 : 404, await AskAsync("GET", $"/v1/auth/users/{user}", null, Root));
     }
 
+    // Defect: only a name that existed, or that the HTTP API would create, got as far as the error of the body.
+    [Theory]
+    [InlineData("root")]
+    [InlineData("x%20y")]
+    public async Task PutUser_InvalidBodyOfAnOrdinaryUser_GetsTheSameErrorForEveryName(string name) =>
+        Assert.Equal(400, await AskAsync("PUT", $"/v1/auth/users/{name}", "{", $"Basic {_ada}:hers"));
+
     [Fact]
     public async Task Password_OfTheCaller_CanBeChangedButNothingElse()
     {

@@ -122,15 +122,19 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
     /// <summary>Handles <c>PUT /v1/auth/users/{name}</c>.</summary>
     private async ValueTask<Problem?> PutUserAsync(HttpContext context, ApiRequest request)
     {
+        // Check the request before the name, or its errors would reveal which names exist.
+        (PutUserRequest body, Problem? invalid) = await bodies.ReadJsonAsync<PutUserRequest>(context, request);
+        if ((EntityTags.TryParseForWrite(context.Request.Headers, out KvCondition condition) ?? invalid) is { } refused)
+        {
+            return refused;
+        }
+
         if (NameIn(request, out string name) is { } malformed)
         {
             return await RefuseUserNameAsync(request, malformed);
         }
 
-        (PutUserRequest body, Problem? invalid) = await bodies.ReadJsonAsync<PutUserRequest>(context, request);
-        return EntityTags.TryParseForWrite(context.Request.Headers, out KvCondition condition)
-            ?? invalid
-            ?? await auth.PutUserAsync(request.Call, name, body.Password, body.Roles, condition.Kind)
+        return await auth.PutUserAsync(request.Call, name, body.Password, body.Roles, condition.Kind)
             ?? Write(context, new NameResponse(name));
     }
 
