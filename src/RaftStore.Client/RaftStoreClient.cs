@@ -116,7 +116,8 @@ public sealed class RaftStoreClient : IRaftStoreClient
         CancellationToken cancellationToken = default
     ) =>
         // Only plain gets can share a batch. A traced get needs a span of its own.
-        options is null && !RaftStoreTelemetry.IsTraced
+        options is null
+        && !RaftStoreTelemetry.IsTraced
             ? _gets.GetAsync(key, cancellationToken)
             : SendGetAsync(key, options, TimeSpan.MaxValue, cancellationToken);
 

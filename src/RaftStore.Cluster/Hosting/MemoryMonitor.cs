@@ -171,10 +171,7 @@ internal sealed class MemoryMonitor : IDisposable
     {
         // Asking the OS for the working set is slow, so skip the check while most of the memory budget is free.
         long smallUseBytes = _budget.TotalBytes / 16;
-        if (
-            _tuning is null
-            || (!_isLow && storeBytes + GC.GetTotalMemory(forceFullCollection: false) < smallUseBytes)
-        )
+        if (_tuning is null || (!_isLow && storeBytes + GC.GetTotalMemory(forceFullCollection: false) < smallUseBytes))
         {
             return;
         }

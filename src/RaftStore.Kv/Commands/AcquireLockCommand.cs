@@ -266,6 +266,9 @@ public readonly record struct AcquireLockCommand(byte[] Name, string Owner, long
         state.SharedClaims.Set(claim.Stamp.CreateRevision, lease, state.AppliedIndex);
 
         // RequestOf reads this part.
-        return result with { Parts = [before with { Version = state.AppliedIndex }] };
+        return result with
+        {
+            Parts = [before with { Version = state.AppliedIndex }],
+        };
     }
 }

@@ -45,8 +45,8 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsSingleK
     public bool IsSession { get; init; }
 
     /// <summary>
-    /// If a lock request created the lease, the label that it gave its holder, which may be empty; otherwise null. It is
-    /// unrelated to <see cref="Owner"/>. It is kept here, because an election uses the value of the claim's key.
+    /// If a lock request created the lease, the label that it gave its holder, which may be empty; otherwise null. It
+    /// is unrelated to <see cref="Owner"/>. It is kept here, because an election uses the value of the claim's key.
     /// </summary>
     public string? LockOwner { get; init; }
 

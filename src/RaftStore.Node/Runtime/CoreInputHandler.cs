@@ -4,9 +4,9 @@ using RaftStore.Node.Snapshots;
 namespace RaftStore.Node.Runtime;
 
 /// <summary>
-/// Passes clock ticks, completed log reads and writes, and events about peers, memory and shutdown to the Raft core. New
-/// entries also pass through this handler, which checks first that there is room for them. Most other messages reach
-/// the core directly from <see cref="InputRouter"/>. Event loop only.
+/// Passes clock ticks, completed log reads and writes, and events about peers, memory and shutdown to the Raft core.
+/// New entries also pass through this handler, which checks first that there is room for them. Most other messages
+/// reach the core directly from <see cref="InputRouter"/>. Event loop only.
 /// </summary>
 internal sealed class CoreInputHandler(
     LoopContext context,

@@ -437,10 +437,10 @@ internal sealed class Leader : Role
         return new Follower(State);
     }
 
-    // A removed leader steps down once its removal is committed (thesis §4.2.2). A learner may campaign as a last resort
-    // (CoreState.MayCampaign), and then steps down once the first entry of its term is committed. A leader that is not a
-    // voter does not count towards the commit quorum. Before stepping down, the leader sends TimeoutNow to the best voter,
-    // so that the cluster need not wait for an election timeout.
+    // A removed leader steps down once its removal is committed (thesis §4.2.2). A learner may campaign as a last
+    // resort (CoreState.MayCampaign), and then steps down once the first entry of its term is committed. A leader that
+    // is not a voter does not count towards the commit quorum. Before stepping down, the leader sends TimeoutNow to the
+    // best voter, so that the cluster need not wait for an election timeout.
     private Role StepDownIfNotVoter()
     {
         if (State.IsVoter || !HasCommittedInTerm || State.ConfigurationIndex > State.CommitIndex)

@@ -173,11 +173,7 @@ internal sealed class LogScanner
         {
             log = new ScannedLog
             {
-                Replay = new LogReplay(
-                    inUse.Count > 0 ? inUse[0].Header.Before : EntryId.Zero,
-                    maxTerm,
-                    markStepBytes
-                ),
+                Replay = new LogReplay(inUse.Count > 0 ? inUse[0].Header.Before : EntryId.Zero, maxTerm, markStepBytes),
                 End = DurableLogEndFile.Beginning.Position,
                 ReadBy = (durable, maxTerm),
             };

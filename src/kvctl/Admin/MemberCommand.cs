@@ -346,7 +346,9 @@ internal static class MemberCommand
                 ? "--listen https://ADDRESS:PORT --tls-cert FILE --tls-key FILE --tls-client-ca FILE"
                 : "--listen http://ADDRESS:PORT",
             // Without peer TLS, it is left to PeerFlags to add --insecure.
-            hasPeerTls && !hasClientTls && !isLoopback ? "--insecure" : null,
+            hasPeerTls && !hasClientTls && !isLoopback
+                ? "--insecure"
+                : null,
             done.Members?.FirstOrDefault(member => member.Id == done.Id)?.Zone is { } zone
                 ? $"--zone {TerminalEscaper.Line(zone)}"
                 : null,

@@ -208,7 +208,9 @@ internal static class StatusCommand
             $"{status?.AppliedIndex}",
             $"{row.LagBehind(view.CommitIndex)}",
             // A node that loads a snapshot omits all figures of its store, so its revision would read as 0.
-            status is null or { Keys: null, Quota: null } ? "" : $"{status.Revision}",
+            status is null or { Keys: null, Quota: null }
+                ? ""
+                : $"{status.Revision}",
             $"{status?.Keys}",
             status?.StateHash is { Index: > 0, Hash: { Length: > 0 } hash } at
                 ? $"{hash[..Math.Min(ShownHashDigits, hash.Length)]} @{at.Index}"

@@ -13,7 +13,8 @@ namespace RaftStore.Kv.Tests.History;
 /// </summary>
 /// <remarks>A story is a list of words, and its times are in seconds:
 /// <code>
-/// leader+60   a new leader gives its clock, which is a minute ahead. It has just started, so it does not know how long the store was idle
+/// leader+60   a new leader gives its clock, which is a minute ahead. It has just started, so it does not know how long
+///             the store was idle
 /// peer+60     the same, but the new leader has seen the idle time
 /// step-60     the leader's clock steps, and is then a minute behind
 /// wait60      a minute passes without an entry. Cluster time stands still if an election follows

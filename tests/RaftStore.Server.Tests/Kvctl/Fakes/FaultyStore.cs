@@ -31,7 +31,9 @@ internal sealed class FaultyStore : IDisposable
 
     public Uri Endpoint => _server.Endpoint;
 
-    /// <summary>How often watches show every tenth change, unless it is the newest. Anything but 1 is a fault.</summary>
+    /// <summary>
+    /// How often watches show every tenth change, unless it is the newest. Anything but 1 is a fault.
+    /// </summary>
     public int CopiesOfTenthChange { get; init; } = 1;
 
     /// <summary>Sees each request first, one at a time. The store responds if this returns null.</summary>
