@@ -319,7 +319,8 @@ public sealed class KvSnapshotLoader
         )
         {
             throw new FormatException(
-                $"The snapshot holds a version of revision {_stamp.ModRevision} at {_stamp.ClusterTimeMs} ms after one of revision {_previousStamp.ModRevision}."
+                $"The snapshot holds a version of revision {_stamp.ModRevision} at {_stamp.ClusterTimeMs} ms "
+                    + $"after one of revision {_previousStamp.ModRevision}."
             );
         }
 
