@@ -358,7 +358,9 @@ internal sealed class WatchStream : IDisposable
 
         if (Revision < view.FirstChange - 1)
         {
-            ResumeAt = view.WatchableRevision;
+            // A quiet watch may be here only because the hub has failed, and its client may know a later revision. So
+            // it just ends, and the client's next request shows whether changes are missing.
+            ResumeAt = _group.IsAbandoned ? 0 : view.WatchableRevision;
             return NextRead.OnChange;
         }
 

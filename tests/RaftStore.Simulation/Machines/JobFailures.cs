@@ -7,11 +7,14 @@ namespace RaftStore.Simulation.Machines;
 /// </summary>
 internal sealed class JobFailures(SimulatedWorld world, SimulatedMachine machine)
 {
-    private readonly bool _isOn = new RandomStream(world.Seed, "job failures").Below(4) == 0;
+    private readonly bool _isOn = AreOnIn(world);
     private readonly RandomStream _random = new(
         world.Seed,
         $"job failures in process {machine.Incarnation} of machine {machine.Number}"
     );
+
+    /// <summary>True if jobs fail in this run.</summary>
+    public static bool AreOnIn(SimulatedWorld world) => new RandomStream(world.Seed, "job failures").Below(4) == 0;
 
     /// <summary>The process's <see cref="Supervisor.Failpoint"/>.</summary>
     public void Draw(Job job)

@@ -49,7 +49,12 @@ internal sealed class WatchClient(ClientContext context, ServiceClient client, s
             _watches = Array.FindAll(_watches, watch => !(watch.Revision >= _lastRevision));
             WatchConnection connection = client.Watch(isGrpc: false);
             await FollowAsync(connection);
-            ExpectProgress(connection.Problem is null, $"loses its stream: {connection.Problem?.Detail}");
+
+            // A failed dispatch ends all streams of its node (ADR 60).
+            ExpectProgress(
+                connection.Problem is null || JobFailures.AreOnIn(context.World),
+                $"loses its stream: {connection.Problem?.Detail}"
+            );
             connection.Close();
             await context.DelayAsync(_random.Between(1, 100));
         }

@@ -179,6 +179,26 @@ public sealed class JobFailureTests : IDisposable
     }
 
     [Fact]
+    public async Task WatchDispatch_ThrowsAfterACompaction_DoesNotTellAQuietWatchThatItMissedChanges()
+    {
+        await using RaftStoreServer server = await StartReadyAsync();
+        using EtcdCaller etcd = new(server.ClientUrls[0]);
+        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> quiet = etcd.Open(EtcdMethods.Watch);
+        await quiet.CreateAsync(new WatchCreateRequest { Key = EtcdCaller.Bytes("other") });
+        await quiet.NextAsync();
+        await etcd.PutAsync("a", "1");
+        await etcd.PutAsync("a", "2");
+        long revision = await etcd.PutAsync("a", "3");
+        await etcd.CallAsync(EtcdMethods.Compact, new CompactionRequest { Revision = revision, Physical = true });
+        await HttpWatchReader.StartAsync(_http, "key=a&progress=10m");
+        _failing = [Job.WatchDispatch];
+
+        await etcd.PutAsync("a", "4");
+
+        Assert.Equal(StatusCode.Unavailable, (await Assert.ThrowsAsync<RpcException>(quiet.NextAsync)).StatusCode);
+    }
+
+    [Fact]
     public async Task LockWaits_KeepThrowing_WaitersStillTimeOutOrGetTheirTurn()
     {
         await using RaftStoreServer server = await StartReadyAsync();
