@@ -36,10 +36,11 @@ internal sealed class ClusterInvariants
         _resends = new ResendInvariants(world, this);
         _configurations = new ConfigurationInvariants(world, this);
 
-        // The cost of a request is an estimate, and its entry also drops old history.
+        // The cost of a request is an estimate, and its entry also drops the history that it displaces. In these runs,
+        // that takes up to three more steps for each deleted key.
         Model = new ModelInvariants(this)
         {
-            Reference = world.Profile.Services is null ? null : new ReferenceStore(2 * ServiceProfile.MaxRequestCost),
+            Reference = world.Profile.Services is null ? null : new ReferenceStore(4 * ServiceProfile.MaxRequestCost),
         };
         _logs = new LogInvariants(this, _configurations, Model);
         _durability = new DurabilityInvariants(world, _configurations);
