@@ -14,23 +14,25 @@
 #
 #   Raft, Storage, Kv, Node    Simulator Mutants Native Extended Upgrade
 #   Cluster                    Simulator Mutants Processes Native Pods Failover
-#   Services, Server, Etcd     Mutants Processes Native Differential Kubernetes
-#                              Vault Issuers Monitoring Conversations Hostile
+#   Services, Server, Etcd     Simulator Mutants Processes Native Extended
+#                              Differential Kubernetes Vault Issuers Monitoring
+#                              Conversations Hostile
 #   Server/ui                  Dashboard
 #   Backup                     Simulator Backups
 #   Verification               Simulator Extended
 #   Client, Contracts, and
-#   the other libraries        Simulator Processes Packages Analyzers
+#   the other libraries        Simulator Processes Extended Packages Analyzers
 #   kvctl, raftstore           Processes Native Extended
 #   scripts                    Processes Extended
 #   deploy                     Processes Release Install Helm Monitoring
-#   docs                       Processes Site
-#   tests, bench, samples      Analyzers
+#   docs                       Processes Extended Site, and any suite below that
+#                              follows the page
+#   tests, bench, samples      Analyzers, and the suite of a changed test
 #
 # The suites:
 #
 #   Processes     the tests that start our programs and scripts, among them the
-#                 README, the guides, and lintian on the Debian package
+#                 README, most guides, and lintian on the Debian package
 #   Analyzers     a strict build of everything, with all analyzers, and also for
 #                 .NET 8
 #   Simulator     SEEDS=N (2000) runs, which must reach every coverage point
@@ -267,8 +269,9 @@ need_nuget_packages() {
 need_native() {
   [[ -z ${RAFTSTORE:-} ]] || return 0
   RAFTSTORE=$(native_dir "$(host_arch)")/raftstore
+  KVCTL=${KVCTL:-$(native_dir "$(host_arch)")/kvctl}
   is_fresh "$RAFTSTORE" || scripts/native.sh
-  export RAFTSTORE
+  export RAFTSTORE KVCTL
 }
 
 # Builds the server of the next version into $1, from a patched copy of the sources. The copy is outside this checkout, so
