@@ -20,9 +20,7 @@ internal sealed class SilentLeaderFault(SimulatedWorld world)
 
     public void Check(ConvergedCluster cluster)
     {
-        // A preferred member would cause elections of its own.
-        bool hasPreferred = cluster.Voters.Any(voter => voter.LeaderPriority is not null);
-        if (!_random.OneIn(4) || cluster.HasDamage || cluster.MayLoseVoter || !cluster.HasSpareVoter || hasPreferred)
+        if (!_random.OneIn(4) || cluster.HasDamage || cluster.MayLoseVoter || !cluster.HasSpareVoter)
         {
             return;
         }
@@ -43,18 +41,30 @@ internal sealed class SilentLeaderFault(SimulatedWorld world)
             leader.Resume();
         }
 
-        long firstTerm = AwaitCalm(cluster).Replica!.Core.Term;
+        long electionsBefore = CountUnplannedElections(AwaitCalm(cluster), voters);
         for (int i = 0; i < 4; i++)
         {
             SimulatedMachine leader = world.Leader!;
             leader.Pause();
             world.RunFor(_random.Between(400, 600));
             leader.Resume();
-            long elections = AwaitCalm(cluster).Replica!.Core.Term - firstTerm;
+            long elections = CountUnplannedElections(AwaitCalm(cluster), voters) - electionsBefore;
             SimAssert.That(elections <= 1, $"short pauses of the leader have caused {elections} elections");
         }
 
         world.Coverage.Hit("silent leader replaced early, and pausing leader kept");
+    }
+
+    /// <summary>
+    /// Counts the terms, except for those that began with a transfer to a preferred member. Such a member takes
+    /// leadership back whether or not the leader pauses (ADR 33).
+    /// </summary>
+    private static long CountUnplannedElections(SimulatedMachine leader, SimulatedMachine[] voters)
+    {
+        long transfers = voters.Sum(voter =>
+            voter.Replica?.Status.Transfers.GetValueOrDefault(StepDownReason.Priority) ?? 0
+        );
+        return leader.Replica!.Core.Term - transfers;
     }
 
     private SimulatedMachine AwaitCalm(ConvergedCluster cluster)
