@@ -98,8 +98,15 @@ internal sealed class LastingFault(SimulatedWorld world, LargeFrameFault largeFr
         bool mayLackSpace = !isSurvivable && small.Length > 0;
         foreach (SimulatedMachine machine in mayLackSpace ? [] : world.Present)
         {
+            if (!cluster.IsReady(machine) || cluster.PutsWithin(limitMs, machine, 1))
+            {
+                continue;
+            }
+
+            // The put itself may have been the first entry that did not fit on a full disk. The node could not know
+            // that before, but it must not go on reporting ready.
             SimAssert.That(
-                !cluster.IsReady(machine) || cluster.PutsWithin(limitMs, machine, 1),
+                !cluster.IsReady(machine),
                 $"{machine.Id} reports ready, but cannot commit while {what}: {string.Join("; ", voters.Select(Describe))}"
             );
         }
