@@ -50,7 +50,7 @@ internal sealed class SlowLeaderFault(SimulatedWorld world)
     /// </summary>
     public void CheckPolicy(ConvergedCluster cluster)
     {
-        if (_random.OneIn(12) && cluster.HasSpareVoter)
+        if (_random.OneIn(12) && cluster.HasSpareVoter && !cluster.MayLoseVoter)
         {
             CheckPolicy(cluster.Voters[_random.Below(cluster.Voters.Length)]);
         }
