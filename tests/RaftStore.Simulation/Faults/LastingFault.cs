@@ -65,6 +65,10 @@ internal sealed class LastingFault(SimulatedWorld world, LargeFrameFault largeFr
             : $"{machine.Id} {replica.Core.Role}, log up to {replica.Core.LastEntry}, commit {replica.Core.CommitIndex}, history of {view.HistoryBytes} bytes "
                 + $"from revision {view.CompactedRevision}{(replica.Status.HasLogSpace ? "" : $", log full {replica.Status.DiskShortage}")}";
 
+    /// <summary>True if the machine's key file begins with a key that its running process does not use yet.</summary>
+    private static bool HasNewDataKey(SimulatedMachine machine) =>
+        machine.IsUp && machine.Disk.Keys.Current != machine.Directory.Keys.Current;
+
     private void RunRound(ConvergedCluster cluster)
     {
         SimulatedMachine[] voters = cluster.Voters;
@@ -111,6 +115,7 @@ internal sealed class LastingFault(SimulatedWorld world, LargeFrameFault largeFr
             );
         }
 
+        SimulatedMachine[] withNewKey = [.. voters.Where(HasNewDataKey)];
         Array.ForEach(voters, Restart);
         SimAssert.That(
             !hasSpace || CompactedRevision() <= compacted,
@@ -118,6 +123,14 @@ internal sealed class LastingFault(SimulatedWorld world, LargeFrameFault largeFr
         );
         end?.Invoke();
         FreeDisks();
+
+        // A new data key needs a new segment, so a node with such a key may have refused to start on its full disk. The
+        // operator starts it again now that it has space. Every other node must have started in spite of its disk.
+        foreach (SimulatedMachine machine in withNewKey)
+        {
+            machine.Start();
+        }
+
         world.RunFor(MaxNoticeMs);
     }
 
