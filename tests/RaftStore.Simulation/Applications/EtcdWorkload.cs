@@ -1,6 +1,7 @@
 using Grpc.Core;
 using RaftStore.Etcd;
 using RaftStore.Kv.Tables;
+using RaftStore.Simulation.Faults;
 using RaftStore.Simulation.Http;
 using RaftStore.Simulation.Leases;
 using RaftStore.Simulation.Tenants;
@@ -330,7 +331,8 @@ internal sealed class EtcdWorkload(Application app, SimulatedServers servers)
     }
 
     /// <summary>
-    /// Makes a call. During the faults it may fail, but only with a status that a client would retry.
+    /// Makes a call. During the faults it may fail, but only with a status that a client would retry, or on a
+    /// quarantined node.
     /// </summary>
     /// <param name="lease">The call may also fail if this lease has ended.</param>
     /// <param name="mustSucceed">False for a call that may outlast its timeout even without faults.</param>
@@ -351,8 +353,12 @@ internal sealed class EtcdWorkload(Application app, SimulatedServers servers)
                 $"{app.Machine.Name}: {what} fails with {failure.StatusCode}: {failure.Status.Detail}"
             );
             bool isTransient = failure.StatusCode is StatusCode.Unavailable or StatusCode.ResourceExhausted;
+
+            // A quarantined node answers as a corrupt member of etcd does.
+            bool isQuarantined =
+                failure.StatusCode == StatusCode.DataLoss && app.Machine.World.Profile.Has(Fault.FalseHashes);
             SimAssert.That(
-                (mayFail && isTransient) || (lease is { } id && !IsAlive(id)),
+                (mayFail && (isTransient || isQuarantined)) || (lease is { } id && !IsAlive(id)),
                 $"{what} of {app.Machine.Name} fails {(mayFail ? "without a cause" : "after the faults")} with {failure.StatusCode}: {failure.Status.Detail}"
             );
             await app.Machine.DelayAsync(app.Random.Between(1, 100));
