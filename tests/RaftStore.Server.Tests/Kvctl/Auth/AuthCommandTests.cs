@@ -43,6 +43,18 @@ public sealed class AuthCommandTests : IDisposable
         );
     }
 
+    [Fact]
+    public async Task TlsInit_Node_GetsCertificatesForItsClientsAndItsPeers()
+    {
+        (await RunAsync("tls", "init", _home, "n1", "--hosts", "kv.example")).AssertOk();
+
+        using X509Certificate2 served = X509CertificateLoader.LoadCertificateFromFile(Path.Combine(_home, "n1.crt"));
+        using X509Certificate2 peer = X509CertificateLoader.LoadCertificateFromFile(Path.Combine(_home, "n1-peer.crt"));
+        Assert.True(served.MatchesHostname("kv.example"));
+        Assert.True(peer.MatchesHostname("n1"));
+        Assert.False(peer.MatchesHostname("kv.example"));
+    }
+
     // Defect: kvctl crashed if the CA came from another tool and was less than an hour old, or if it had expired.
     [Theory]
     [InlineData(0, 0)]

@@ -65,6 +65,30 @@ public sealed class ClusterCommandTests : IDisposable
     }
 
     [Fact]
+    public async Task ResumeAndStop_PausedNode_WakeItAndThenEndIt()
+    {
+        Assert.True(NodeProcess.TryStart(["sleep", "600"], _cluster.Log(2), _cluster.RunFile(2, "pid")));
+        await RunAsync("pause 2");
+        await Eventually.HoldsAsync("the process is paused", () => _cluster.Find(2) is { IsPaused: true });
+
+        (await RunAsync("resume 2")).AssertExit(0, "n2 is running again.\n");
+        (await RunAsync("stop 2")).AssertExit(0, "n2 has stopped.\n");
+
+        Assert.Null(_cluster.Find(2));
+    }
+
+    [Theory]
+    [InlineData("status")]
+    [InlineData("partition 1 2,3")]
+    [InlineData("isolate 1")]
+    [InlineData("heal")]
+    [InlineData("add")]
+    [InlineData("remove 1")]
+    [InlineData("replace 1")]
+    public async Task Command_NoNodeRuns_SaysHowToStartThem(string line) =>
+        (await RunAsync(line)).AssertReports(1, "No node of this cluster runs; start them with");
+
+    [Fact]
     public async Task Logs_LongLog_ShowsTheLast200Lines()
     {
         await File.WriteAllLinesAsync(_cluster.Log(1), Enumerable.Range(1, 300).Select(line => $"line {line}"));

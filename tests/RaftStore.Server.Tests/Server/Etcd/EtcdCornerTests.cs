@@ -216,6 +216,38 @@ public sealed class EtcdCornerTests : IAsyncLifetime
         );
     }
 
+    [Fact]
+    public async Task Role_RangeGrantedAgainAndRevoked_HasTheLastPermissionAndThenNone()
+    {
+        AuthRoleRequest range = new()
+        {
+            Role = "app",
+            Key = Bytes("a"),
+            RangeEnd = Bytes("c"),
+        };
+        await _etcd.CallAsync(EtcdMethods.RoleAdd, new AuthNameRequest { Name = "app" });
+        foreach (PermissionType type in new[] { PermissionType.Read, PermissionType.Readwrite })
+        {
+            Permission permission = new()
+            {
+                PermType = type,
+                Key = range.Key,
+                RangeEnd = range.RangeEnd,
+            };
+            await _etcd.CallAsync(
+                EtcdMethods.RoleGrantPermission,
+                new RoleGrantPermissionRequest { Name = "app", Perm = permission }
+            );
+        }
+
+        Permission granted = Assert.Single((await _etcd.CallAsync(EtcdMethods.RoleGet, range)).Perm!);
+        await _etcd.CallAsync(EtcdMethods.RoleRevokePermission, range);
+
+        Assert.Equal(PermissionType.Readwrite, granted.PermType);
+        Assert.Equal("c"u8, granted.RangeEnd.Span);
+        Assert.Null((await _etcd.CallAsync(EtcdMethods.RoleGet, range)).Perm);
+    }
+
     // jetcd logs in again when it reads this reason.
     [Fact]
     public async Task Watch_InvalidToken_IsCancelledAndTheStreamLives()
