@@ -77,7 +77,8 @@ public static class HistoryPage
             CultureInfo.InvariantCulture,
             $"""
             <section class="verdict{css}"><h1>{Html.Escape(title)}: <span>{words}</span></h1>
-            <p class="soft">{result.Operations} operations on {result.Keys} keys, {result.Steps} steps in {result.Elapsed.TotalSeconds:0.0} s</p>{givenUp}</section>
+            <p class="soft">{result.Operations} operations on {result.Keys} keys,
+            {result.Steps} steps in {result.Elapsed.TotalSeconds:0.0} s</p>{givenUp}</section>
             {Sections(result, history, unitsPerSecond)}
             """
         );
@@ -101,7 +102,9 @@ public static class HistoryPage
             """;
 
     private const string Legend = """
-        <div class="legend"><span><i style="background:var(--ok)"></i>succeeded</span><span><i style="background:var(--refused)"></i>refused by its condition, or nothing to delete</span>
-        <span><i style="background:var(--unknown)"></i>outcome unknown</span><span><i style="border:2px solid var(--bad)"></i>no order explains these; the rest happened around them</span></div>
+        <div class="legend"><span><i style="background:var(--ok)"></i>succeeded</span>
+        <span><i style="background:var(--refused)"></i>refused by its condition, or nothing to delete</span>
+        <span><i style="background:var(--unknown)"></i>outcome unknown</span>
+        <span><i style="border:2px solid var(--bad)"></i>no order explains these; the rest happened around them</span></div>
         """;
 }
