@@ -124,7 +124,7 @@ internal sealed class WatchGroup(WatchQuery query, object client, long after, Wa
     }
 
     /// <summary>
-    /// Tells the watches that the group gets no more messages. They read the rest from history, and then end.
+    /// Tells the watches that the group gets no more messages. They read what history still has, and then end.
     /// </summary>
     public void Abandon() => Restart(long.MaxValue);
 
