@@ -572,16 +572,6 @@ internal sealed record ServerSettings(FlagSet Flags)
             "Requests per second of one client: a user or token, or an address without one. Further requests get 429. 0 means no limit."
         );
 
-    public long ClientBytesPerSecond { get; init; } =
-        Flags.Size(
-            FlagGroup.Overload,
-            "byte-rate-limit",
-            fallback: 0,
-            min: KiB,
-            max: GiB,
-            "Bytes per second that one client may send and receive. Above this rate, its requests get 429."
-        );
-
     public int MaxClientConnections { get; init; } =
         Flags.Number(
             FlagGroup.Overload,
@@ -590,16 +580,6 @@ internal sealed record ServerSettings(FlagSet Flags)
             min: 1,
             max: Million,
             "The maximum number of connections from one address. Further connections are closed at once."
-        );
-
-    public int MaxClientWatches { get; init; } =
-        Flags.Number(
-            FlagGroup.Overload,
-            "client-watch-limit",
-            fallback: 0,
-            min: 1,
-            max: Million,
-            "The limit on watches per client. Further watches get 429."
         );
 
     public int MaxConnections { get; init; } =

@@ -1,7 +1,6 @@
 using System.Runtime.CompilerServices;
 using RaftStore.Node.Runtime;
 using RaftStore.Node.Threads;
-using RaftStore.Services.Limits;
 
 namespace RaftStore.Server.Connections;
 
@@ -10,8 +9,7 @@ namespace RaftStore.Server.Connections;
 /// may read the next request on the node's event loop. If a client sends without pause, reading eventually moves to the
 /// thread pool, so that the client cannot block a shared thread.
 /// </summary>
-internal sealed class ClientPipeReader(PipeReader input, ClientByteCounter? meter, ActiveClientCounter clients)
-    : PipeReader
+internal sealed class ClientPipeReader(PipeReader input, ActiveClientCounter clients) : PipeReader
 {
     /// <summary>
     /// How many reads may run inline before reading moves to the thread pool. An ordinary request needs only one or two
@@ -33,9 +31,7 @@ internal sealed class ClientPipeReader(PipeReader input, ClientByteCounter? mete
     public override ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
     {
         clients.Note(ref _noted);
-        ValueTask<ReadResult> reading = meter is null
-            ? input.ReadAsync(cancellationToken)
-            : ReadAndCountAsync(input.ReadAsync(cancellationToken), meter);
+        ValueTask<ReadResult> reading = input.ReadAsync(cancellationToken);
         if (Handshake is { } handshake)
         {
             return ReadInTurnAsync(reading, handshake);
@@ -49,26 +45,14 @@ internal sealed class ClientPipeReader(PipeReader input, ClientByteCounter? mete
     }
 
     /// <inheritdoc/>
-    public override bool TryRead(out ReadResult result)
-    {
-        bool isThere = input.TryRead(out result);
-        if (isThere)
-        {
-            meter?.Received(result.Buffer);
-        }
-
-        return isThere;
-    }
+    public override bool TryRead(out ReadResult result) => input.TryRead(out result);
 
     /// <inheritdoc/>
     public override void AdvanceTo(SequencePosition consumed) => AdvanceTo(consumed, consumed);
 
     /// <inheritdoc/>
-    public override void AdvanceTo(SequencePosition consumed, SequencePosition examined)
-    {
-        meter?.Consumed(consumed);
+    public override void AdvanceTo(SequencePosition consumed, SequencePosition examined) =>
         input.AdvanceTo(consumed, examined);
-    }
 
     /// <inheritdoc/>
     public override void CancelPendingRead() => input.CancelPendingRead();
@@ -78,13 +62,6 @@ internal sealed class ClientPipeReader(PipeReader input, ClientByteCounter? mete
 
     /// <inheritdoc/>
     public override ValueTask CompleteAsync(Exception? exception = null) => input.CompleteAsync(exception);
-
-    private static async ValueTask<ReadResult> ReadAndCountAsync(ValueTask<ReadResult> reading, ClientByteCounter meter)
-    {
-        ReadResult result = await reading;
-        meter.Received(result.Buffer);
-        return result;
-    }
 
     private static async ValueTask<ReadResult> ReadInTurnAsync(
         ValueTask<ReadResult> reading,

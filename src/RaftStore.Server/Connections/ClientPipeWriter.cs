@@ -13,7 +13,6 @@ namespace RaftStore.Server.Connections;
 internal sealed class ClientPipeWriter(
     ConnectionContext connection,
     ClientId client,
-    ClientByteCounter? meter,
     ActiveClientCounter recent,
     Supervisor supervisor,
     ILogger log
@@ -38,7 +37,7 @@ internal sealed class ClientPipeWriter(
     private long _expectedBytes;
 
     /// <inheritdoc/>
-    public PipeReader Input { get; } = new ClientPipeReader(connection.Transport.Input, meter, recent);
+    public PipeReader Input { get; } = new ClientPipeReader(connection.Transport.Input, recent);
 
     /// <inheritdoc/>
     public PipeWriter Output => this;
@@ -69,8 +68,7 @@ internal sealed class ClientPipeWriter(
     )
     {
         ClientId client = ClientId.OfAddress((connection.RemoteEndPoint as IPEndPoint)?.Address);
-        ClientByteCounter? meter = limits.CountsBytes ? new ClientByteCounter(limits, client) : null;
-        ClientPipeWriter output = new(connection, client, meter, recent, buffers.Supervisor, log);
+        ClientPipeWriter output = new(connection, client, recent, buffers.Supervisor, log);
         output.Memory = new ConnectionMemory(buffers, output);
         connection.Transport = output;
         connection.Features.Set(output);
@@ -95,7 +93,6 @@ internal sealed class ClientPipeWriter(
     /// </summary>
     public void NoteClient(ClientId client)
     {
-        meter?.Client = client;
         if (client.Account != 0)
         {
             _client = client;
@@ -128,7 +125,6 @@ internal sealed class ClientPipeWriter(
             return default;
         }
 
-        meter?.Sent(unsent);
         SentBytes += unsent;
         ValueTask<FlushResult> sending = base.FlushAsync(cancellationToken);
         if (sending.IsCompleted)

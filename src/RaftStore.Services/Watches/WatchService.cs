@@ -14,7 +14,6 @@ internal sealed partial class WatchService(
     ReplicaHost host,
     KvService store,
     Authorizer permissions,
-    ClientLimits limits,
     FairQueuing fairness,
     ServerSettings settings,
     ILoggerFactory loggers
@@ -111,27 +110,14 @@ internal sealed partial class WatchService(
             );
         }
 
-        ClientId client = ClientId.Of(call.Caller);
-        if (limits.TakeWatch(client) is not { } permit)
-        {
-            return (
-                null,
-                new Problem(
-                    ProblemType.RateLimited,
-                    "This client has as many watches as --client-watch-limit allows. End one first."
-                )
-            );
-        }
-
         owner ??= NewOwner(call.Caller);
         int idleBytes = WatchBytes + query.Keys.Start.Length + query.Keys.End.GetValueOrDefault().Length;
         if (host.Budget.Streams.TryAcquire(owner.Client, idleBytes) is not { } memory)
         {
-            permit.Dispose();
             return (null, Refuse(call.Caller));
         }
 
-        return (new WatchStream(owner, query, after ?? view.Revision, view, permit, memory), null);
+        return (new WatchStream(owner, query, after ?? view.Revision, view, memory), null);
     }
 
     /// <summary>Logs that a watch or a stream does not fit into <see cref="MemoryBudget.Streams"/>.</summary>

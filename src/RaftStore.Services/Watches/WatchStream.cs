@@ -33,7 +33,6 @@ internal interface IWatchListener
 internal sealed class WatchStream : IDisposable
 {
     private readonly WatchGroup _group;
-    private readonly IDisposable _watchPermit;
     private readonly MemoryLimiter.Permit _idlePermit;
     private readonly LinkedListNode<WatchStream> _member;
     private readonly int _stallsAtStart;
@@ -56,22 +55,19 @@ internal sealed class WatchStream : IDisposable
     // The permit reserves memory for messages that the caller still holds or is about to receive.
     private MemoryLimiter.Permit? _permit;
 
-    /// <summary>Begins a watch. The stream releases both permits.</summary>
+    /// <summary>Begins a watch. The stream releases the permit.</summary>
     /// <param name="after">The watch reports the changes after this revision.</param>
     /// <param name="view">The node's latest state, in which the caller may read the keys.</param>
-    /// <param name="watchPermit">The permit that counts this watch against the client's limit.</param>
     /// <param name="idlePermit">The permit for the memory of the watch itself.</param>
     public WatchStream(
         WatchOwner owner,
         WatchQuery query,
         long after,
         KvView view,
-        IDisposable watchPermit,
         MemoryLimiter.Permit idlePermit
     )
     {
         Owner = owner;
-        _watchPermit = watchPermit;
         _idlePermit = idlePermit;
         _rules = view.Table<AuthView>();
         _member = new LinkedListNode<WatchStream>(this);
@@ -229,7 +225,6 @@ internal sealed class WatchStream : IDisposable
     {
         Hub.Leave(_group, _member);
         ReleasePermit();
-        _watchPermit.Dispose();
         _idlePermit.Dispose();
     }
 

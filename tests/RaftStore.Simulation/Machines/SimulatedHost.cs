@@ -57,7 +57,7 @@ internal sealed class SimulatedHost : MemberHost, IIssuerTransport, IDisposable
             Budget.Responses.MaxPermitBytes
         );
         Budget.SharedPool.CapacityBytes = Budget.Responses.CapacityBytes / 2;
-        Limits = new ClientLimits(settings, clock);
+        Limits = new ClientLimits(settings);
         Permissions = new Authorizer(this);
         IssuerKeys = new IssuerKeys(this, Permissions, this, settings, NullLogger<IssuerKeys>.Instance);
         Jwts = new JwtVerifier(this, Permissions, IssuerKeys, settings, NullLogger<JwtVerifier>.Instance);
@@ -66,7 +66,7 @@ internal sealed class SimulatedHost : MemberHost, IIssuerTransport, IDisposable
         NodeQuota quota = new(this, settings, NullLogger<NodeQuota>.Instance);
         Traffic = new TrafficSampler(clock);
         Store = new KvService(this, Permissions, quota, Traffic, Fairness, settings);
-        Watches = new WatchService(this, Store, Permissions, Limits, Fairness, settings, NullLoggerFactory.Instance);
+        Watches = new WatchService(this, Store, Permissions, Fairness, settings, NullLoggerFactory.Instance);
         History = new HistoryService(Store, Fairness, this);
         Leases = new LeaseService(this, Store, Permissions);
         Locks = new LockService(this, Store, Leases, Permissions, settings);

@@ -3,8 +3,6 @@ using System.Net.Http.Headers;
 using System.Net.Sockets;
 using System.Text;
 using System.Text.Json.Nodes;
-using Grpc.Core;
-using RaftStore.Etcd;
 using RaftStore.Server.Tests.Support;
 
 namespace RaftStore.Services.Tests.Limits;
@@ -29,28 +27,6 @@ public sealed class ClientLimitsTests
     }
 
     [Fact]
-    public async Task Bytes_TooMany_MustBeMadeUpFor()
-    {
-        await using TestServer server = await TestServer.StartReadyAsync(("byte-rate-limit", "100KiB"));
-        string token = await MakeTokenAsync(server, "big");
-        using HttpRequestMessage put = new(HttpMethod.Put, new Uri(server.BaseAddress, "/v1/kv/x"))
-        {
-            Content = new ByteArrayContent(new byte[900_000]),
-        };
-        put.Headers.Authorization = new AuthenticationHeaderValue("Bearer", token);
-        using (HttpResponseMessage response = await server.Client.SendAsync(put))
-        {
-            Assert.Equal(HttpStatusCode.OK, response.StatusCode);
-        }
-
-        Assert.Equal(429, await GetAsync(server, "/v1/kv/x", token));
-        Assert.Equal(404, await GetAsync(server, "/v1/kv/y", null));
-        await Eventually.HoldsAsync("the bytes are made up for", async () =>
-            await GetAsync(server, "/v1/kv/y", token) == 404
-        );
-    }
-
-    [Fact]
     public async Task Connections_OfOneAddressTooMany_AreClosed()
     {
         await using TestServer server = await TestServer.StartReadyAsync(("client-connection-limit", "3"));
@@ -72,28 +48,6 @@ public sealed class ClientLimitsTests
         open.ForEach(client => client.Dispose());
         await Eventually.HoldsAsync("others can connect again", async () =>
             await GetAsync(server, "/livez", null) == 200
-        );
-    }
-
-    [Fact]
-    public async Task Watches_OfOneClientTooMany_AreRefused()
-    {
-        await using TestServer server = await TestServer.StartReadyAsync(("client-watch-limit", "2"));
-        using EtcdCaller etcd = new(server.BaseAddress);
-        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = etcd.Open(EtcdMethods.Watch);
-        for (int i = 0; i < 2; i++)
-        {
-            await stream.CreateAsync(new WatchCreateRequest { Key = "x"u8.ToArray() });
-            Assert.True((await stream.NextAsync()).Created);
-        }
-
-        Assert.Equal(429, await GetAsync(server, "/v1/watch?key=x", null));
-        await stream.RequestStream.WriteAsync(
-            new WatchRequest { CancelRequest = new WatchCancelRequest { WatchId = 0 } }
-        );
-        Assert.True((await stream.NextAsync()).Canceled);
-        await Eventually.HoldsAsync("the place is free again", async () =>
-            await GetAsync(server, "/v1/watch?key=x", null) == 200
         );
     }
 
