@@ -140,7 +140,9 @@ public sealed record DuplicatePeer(string Name, string Address, string RefusedAd
 /// <param name="Client">
 /// The client's identity: <c>account NAME</c>, or <c>address IP</c> for a client without an account.
 /// </param>
-/// <param name="Level">The priority level: <c>writes</c>, <c>reads</c>, <c>scans</c> or <c>operators</c>.</param>
+/// <param name="Level">
+/// The priority level: <c>writes</c>, <c>reads</c>, <c>operators</c>, <c>scans</c> or <c>long-writes</c>.
+/// </param>
 /// <param name="Waiting">The number of waiting requests.</param>
 public sealed record QueuedClient(string Client, string Level, int Waiting);
 

@@ -545,23 +545,6 @@ internal sealed record ServerSettings(FlagSet Flags)
             "Bytes per second at which a full backup is written and read back. Changes are archived at up to four times this rate."
         );
 
-    public int QueueDelayTargetMs { get; init; } =
-        Flags.Duration(
-            FlagGroup.Overload,
-            "queue-delay-target",
-            fallback: 20,
-            min: 1,
-            max: Minute,
-            "Under overload, how much delay the requests in flight may add to a newcomer's. The others wait in fair queues. A higher value favours throughput."
-        );
-
-    public bool DisablesFairQueuing { get; init; } =
-        Flags.Switch(
-            FlagGroup.Overload,
-            "disable-fair-queuing",
-            "Serves requests in order of arrival, even under overload. One greedy client can then slow down all others."
-        );
-
     public int RequestsPerSecond { get; init; } =
         Flags.Number(
             FlagGroup.Overload,

@@ -17,7 +17,7 @@ public sealed class AdaptiveLimit(long minSeats, long maxSeats, TimeSpan targetD
     /// How often the base latency is re-estimated. Periods are aligned to the wall clock, so all nodes start them at
     /// about the same time.
     /// </summary>
-    private const long PeriodUs = 1_000_000;
+    internal const long PeriodUs = 1_000_000;
 
     /// <summary>
     /// The node counts as busy if it spends more than this fraction of its time applying entries. While the node is

@@ -14,7 +14,19 @@ public readonly record struct PriorityLevelStats(
     long Queued,
     long Rejected,
     TimeSpan Waited
-);
+)
+{
+    /// <summary>Adds all figures of another level but its limit.</summary>
+    internal PriorityLevelStats Plus(PriorityLevelStats other) =>
+        new(
+            Seats,
+            UsedSeats + other.UsedSeats,
+            Waiting + other.Waiting,
+            Queued + other.Queued,
+            Rejected + other.Rejected,
+            Waited + other.Waited
+        );
+}
 
 /// <summary>
 /// Limits the concurrency of one kind of work. The limit is counted in seats (concurrency slots), and each running
@@ -26,8 +38,8 @@ public readonly record struct PriorityLevelStats(
 /// Writes release their seats all at once when their group commit completes, so even the first queued request could
 /// wait almost a whole commit. To avoid that wait, a cheap request at the head of the queue may use a small reserve of
 /// seats above the concurrency limit. The FQ-CoDel packet scheduler (RFC 8290) gives a similar priority to senders with
-/// little traffic. Long reads run in time slices, and take a seat for each. A level is throttled by lowering its limit
-/// and by pausing after each slice (<c>ScanPacer</c>).
+/// little traffic. A level for long work belongs to one client (<see cref="Owner"/>). It has no reserve, and starts
+/// nothing while that client must wait for its debt.
 /// </remarks>
 public sealed class PriorityLevel : IDisposable
 {
@@ -36,7 +48,6 @@ public sealed class PriorityLevel : IDisposable
 
     private readonly Lock _gate = new();
     private readonly FairQueue _fairQueue = new();
-    private readonly ScanPacer _pacer = new();
     private readonly AdaptiveLimit _limit;
     private readonly TimeProvider _time;
     private readonly ITimer _sweeper;
@@ -50,6 +61,7 @@ public sealed class PriorityLevel : IDisposable
     // A copy of the queue's length that can be read without the lock.
     private int _waiting;
     private bool _isSweeping;
+    private long _slowUntilUs;
     private (long Queued, long Rejected, long WaitedUs) _totals;
 
     /// <summary>Creates an idle level.</summary>
@@ -79,23 +91,21 @@ public sealed class PriorityLevel : IDisposable
     /// <summary>The maximum memory of the waiting requests, in bytes.</summary>
     public long MaxWaitingBytes { get; init; } = long.MaxValue;
 
-    /// <summary>
-    /// A less urgent priority level that competes with this one for the CPU. If the background level has waiting
-    /// requests, it is throttled whenever this level's latency is high.
-    /// </summary>
-    public PriorityLevel? Background { get; init; }
+    /// <summary>The client whose long work this level runs; null if all clients share the level.</summary>
+    public ClientLoad? Owner { get; internal init; }
 
     /// <summary>True if a new request need not wait.</summary>
-    public bool HasFreeSeat => Volatile.Read(ref _waiting) == 0 && Volatile.Read(ref _usedSeats) < Limit;
+    public bool HasFreeSeat =>
+        Volatile.Read(ref _waiting) == 0 && Volatile.Read(ref _usedSeats) < Limit && DebtWait == TimeSpan.Zero;
 
-    /// <summary>
-    /// The effective seat limit. While this priority level is throttled, its seat limit is halved to leave some
-    /// processors free.
-    /// </summary>
-    public long Limit => _pacer.IsPacing ? (_limit.Seats + 1) / 2 : _limit.Seats;
+    /// <summary>True if a request has missed the latency target within the last second.</summary>
+    public bool IsSlow => NowUs < Volatile.Read(ref _slowUntilUs);
+
+    /// <summary>The number of seats.</summary>
+    public long Limit => _limit.Seats;
 
     /// <summary>The number of extra seats for cheap requests: an eighth of the concurrency limit.</summary>
-    public long ReserveSeats => Limit / 8;
+    public long ReserveSeats => Owner is null ? Limit / 8 : 0;
 
     /// <summary>The current load, and the totals since the start.</summary>
     public PriorityLevelStats Load
@@ -118,11 +128,15 @@ public sealed class PriorityLevel : IDisposable
 
     internal Supervisor Supervisor { get; }
 
+    internal bool IsIdle => Volatile.Read(ref _usedSeats) == 0 && Volatile.Read(ref _waiting) == 0;
+
     /// <summary>Resumes a dispatched or rejected request.</summary>
     internal Action<QueuedRequest> Resume { get; init; } = static request => request.Schedule();
 
     /// <summary>The current time on a monotonic clock, in microseconds since approximately 1970.</summary>
     internal long NowUs => _startedUs + (_time.GetElapsedTime(_startedTimestamp).Ticks / TimeSpan.TicksPerMicrosecond);
+
+    private TimeSpan DebtWait => Owner?.Wait ?? TimeSpan.Zero;
 
     /// <summary>
     /// Takes seats without waiting. If no seat is free, the caller should await a <see cref="QueuedRequest"/> instead.
@@ -196,11 +210,11 @@ public sealed class PriorityLevel : IDisposable
         Interlocked.Add(ref seats.IsReserve ? ref _usedReserve : ref _usedSeats, -seats.Count);
         bool hasWaiters = Volatile.Read(ref _waiting) > 0;
 
-        // The sample adapts the limit. If it was too slow, the background level must also give way.
+        // The sample adapts the limit. If it was too slow, long work must also give way.
         bool wasSlow = isSample && _limit.Record(seats.Count, seats.GrantedUs, NowUs, hasWaiters);
         if (wasSlow)
         {
-            Background?.SlowDown();
+            Volatile.Write(ref _slowUntilUs, NowUs + AdaptiveLimit.PeriodUs);
         }
 
         if (hasWaiters || (extraCost > 0 && seats.Queue is not null))
@@ -209,44 +223,6 @@ public sealed class PriorityLevel : IDisposable
             {
                 seats.Queue?.Charge(extraCost);
                 Dispatch(NowUs);
-            }
-        }
-    }
-
-    /// <summary>
-    /// Releases a long read's permit at the end of its time slice. If this priority level is throttled, the release is
-    /// delayed, so that the seats stay idle for a while.
-    /// </summary>
-    internal void EndTimeSlice(ConcurrencyPermit seats, long ranUs, long extraCost)
-    {
-        TimeSpan pause;
-        lock (_gate)
-        {
-            pause = _pacer.PauseAfter(ranUs, NowUs);
-        }
-
-        if (pause == TimeSpan.Zero)
-        {
-            Release(seats, isSample: false, extraCost);
-            return;
-        }
-
-        // No reference to the timer is needed, because the runtime keeps it alive until it fires.
-        Supervisor.StartTimer(
-            Job.Request,
-            () => Release(seats, isSample: false, extraCost),
-            pause,
-            Timeout.InfiniteTimeSpan
-        );
-    }
-
-    private void SlowDown()
-    {
-        if (Volatile.Read(ref _waiting) > 0)
-        {
-            lock (_gate)
-            {
-                _pacer.SlowDown(NowUs);
             }
         }
     }
@@ -272,12 +248,18 @@ public sealed class PriorityLevel : IDisposable
 
     private void Dispatch(long nowUs)
     {
-        while (_fairQueue.Count > 0 && Volatile.Read(ref _usedSeats) < Limit)
+        TimeSpan wait = DebtWait;
+        while (wait == TimeSpan.Zero && _fairQueue.Count > 0 && Volatile.Read(ref _usedSeats) < Limit)
         {
             Start(_fairQueue.Dequeue(), nowUs, isReserve: false);
         }
 
         Volatile.Write(ref _waiting, _fairQueue.Count);
+        if (_fairQueue.Count > 0 && wait > TimeSpan.Zero && wait < SweepInterval)
+        {
+            // Sweep as soon as the wait ends. Round up, because timers count whole milliseconds.
+            _isSweeping = _sweeper.Change(TimeSpan.FromMilliseconds(Math.Ceiling(wait.TotalMilliseconds)), SweepInterval);
+        }
     }
 
     private void Reject(QueuedRequest request, QueueRejection reason, long backlogUs, long nowUs)
@@ -290,8 +272,7 @@ public sealed class PriorityLevel : IDisposable
     }
 
     /// <summary>
-    /// Runs periodically to reject requests that have waited too long, so that timeouts work even while no request
-    /// finishes.
+    /// Runs periodically, because time matters even while no request finishes: requests time out, and debt is paid off.
     /// </summary>
     private void Sweep()
     {
@@ -311,7 +292,7 @@ public sealed class PriorityLevel : IDisposable
                 }
             }
 
-            Volatile.Write(ref _waiting, _fairQueue.Count);
+            Dispatch(nowUs);
             if (_fairQueue.Count == 0)
             {
                 // The overload is over, so the queues' accumulated costs no longer matter.

@@ -58,14 +58,7 @@ public sealed class QueuedRequest(PriorityLevel level, RequestFlowId flow, long 
     public long? MaxWaitMs { get; init; }
 
     /// <summary>
-    /// The request is charged one extra unit of cost each time it runs for this long. If this property is set, the
-    /// request's permit is released automatically at the caller's next await.
-    /// </summary>
-    public TimeSpan? TimePerCost { get; init; }
-
-    /// <summary>
-    /// The permit that allows the request to run. The caller must release the permit, unless <see cref="TimePerCost"/>
-    /// is set.
+    /// The permit that allows the request to run. The caller must release it, unless the request is a time slice.
     /// </summary>
     public ConcurrencyPermit Seats { get; internal set; }
 
@@ -80,6 +73,11 @@ public sealed class QueuedRequest(PriorityLevel level, RequestFlowId flow, long 
     /// synchronously.
     /// </summary>
     public bool IsCompleted => _continuation is not null;
+
+    /// <summary>
+    /// For a time slice, gets the slice's duration when the caller next waits, and releases the permit. Otherwise null.
+    /// </summary>
+    internal Action<QueuedRequest, TimeSpan>? SliceEnded { get; init; }
 
     internal long ArrivedUs { get; set; }
 
@@ -107,14 +105,12 @@ public sealed class QueuedRequest(PriorityLevel level, RequestFlowId flow, long 
     /// <summary>Runs the caller's continuation. Called by the thread pool.</summary>
     public void Execute()
     {
-        long startedUs = TimePerCost is null ? 0 : level.NowUs;
+        long startedUs = SliceEnded is null ? 0 : level.NowUs;
         _continuation!();
-        if (TimePerCost is { } unit && Rejection == QueueRejection.None)
+        if (SliceEnded is not null && Rejection == QueueRejection.None)
         {
-            long ranUs = level.NowUs - startedUs;
-            level.Supervisor.TryRun(Job.Request, () =>
-                level.EndTimeSlice(Seats, ranUs, extraCost: ranUs / (long)unit.TotalMicroseconds)
-            );
+            TimeSpan duration = TimeSpan.FromMicroseconds(level.NowUs - startedUs);
+            level.Supervisor.TryRun(Job.Request, () => SliceEnded(this, duration));
         }
     }
 

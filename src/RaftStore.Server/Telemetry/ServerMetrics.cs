@@ -379,7 +379,7 @@ internal sealed class ServerMetrics(
         );
 
         void Level(string name, string help, Func<PriorityLevelStats, double> read) =>
-            Add(name, help, "level", () => fairness.Levels.Select(level => (level.Name, read(level.Load))));
+            Add(name, help, "level", () => fairness.Totals.Select(total => (total.Level, read(total.Load))));
     }
 
     private void DeclareBackups()

@@ -30,6 +30,11 @@ internal readonly record struct ServiceCallContext(
     /// <summary>True if the call renews a lease. Lease renewals have priority over ordinary requests.</summary>
     public bool IsRenewal { get; init; }
 
+    /// <summary>
+    /// True if a write may change or compare many keys. Its cost is then measured, and counts against its client.
+    /// </summary>
+    public bool IsLong { get; init; }
+
     /// <summary>Cancelled when the client leaves. A long read then ends with its time slice. Writes go on.</summary>
     public CancellationToken Aborted { get; init; }
 

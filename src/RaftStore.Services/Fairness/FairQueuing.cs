@@ -12,9 +12,9 @@ namespace RaftStore.Services.Fairness;
 /// a small request takes one seat. Thread-safe.
 /// </summary>
 /// <remarks>
-/// The levels are for operators (admin requests and lease renewals), writes, reads, and scans. A scan is a long read,
-/// which runs in time slices and queues for each. Costly transactions are also limited to a rate per client. See
-/// <c>docs/overload.md</c> and ADR 35.
+/// All clients share three levels for short work: operators (admin requests and lease renewals), writes and reads. Long
+/// work has a cost that is known only afterwards, so it waits in its client's own <see cref="ClientLoad"/>. That is the
+/// time slices of scans, and the writes that may change or compare many keys. See <c>docs/overload.md</c> and ADR 35.
 /// </remarks>
 internal sealed partial class FairQueuing : IDisposable
 {
@@ -30,17 +30,15 @@ internal sealed partial class FairQueuing : IDisposable
     /// </summary>
     private const long MaxSeats = 32 << 10;
 
-    /// <summary>A scan is charged one unit of cost for this much CPU time.</summary>
-    private static readonly TimeSpan ScanTimePerCost = TimeSpan.FromMicroseconds(50);
+    /// <summary>How much delay the requests in flight may add to a newcomer's, under overload.</summary>
+    private static readonly TimeSpan TargetDelay = TimeSpan.FromMilliseconds(20);
 
     private readonly ReplicaHost _host;
     private readonly ServerSettings _settings;
-    private readonly bool _isEnabled;
     private readonly PriorityLevel _operators;
     private readonly PriorityLevel _writes;
     private readonly PriorityLevel _reads;
-    private readonly PriorityLevel _scans;
-    private readonly CostThrottle _throttle;
+    private readonly PriorityLevel[] _shared;
     private readonly ILogger _log;
     private readonly LogThrottle _warnings = new(intervalMs: 10_000);
 
@@ -48,40 +46,23 @@ internal sealed partial class FairQueuing : IDisposable
     {
         _host = host;
         _settings = settings;
-        _isEnabled = !settings.DisablesFairQueuing;
         _log = loggers.CreateLogger("RaftStore.Http");
-        _scans = new PriorityLevel(
-            "scans",
-            AdaptiveLimit.Fixed(_isEnabled ? host.ProcessorCount : int.MaxValue),
-            host.Supervisor
-        );
-        _operators = Adaptive("operators");
-        _writes = Adaptive("writes");
-        _reads = Adaptive("reads");
-        Levels = [_operators, _writes, _reads, _scans];
-        _throttle = new CostThrottle(host.Time);
-
-        long ApplyTimeUs() => host.StartedReplica.Counters.ApplyTimeUs;
-
-        PriorityLevel Adaptive(string name) =>
-            new(
-                name,
-                new AdaptiveLimit(
-                    MinSeats,
-                    MaxSeats,
-                    TimeSpan.FromMilliseconds(settings.QueueDelayTargetMs),
-                    ApplyTimeUs
-                ),
-                host.Supervisor
-            )
-            {
-                MaxWaitingBytes = host.Budget.FairQueueBytes,
-                Background = _scans,
-            };
+        _operators = NewSharedLevel("operators");
+        _writes = NewSharedLevel("writes");
+        _reads = NewSharedLevel("reads");
+        _shared = [_operators, _writes, _reads];
+        Clients = new ClientLoads(host.ProcessorCount, () => _writes.IsSlow || _reads.IsSlow, host.Supervisor);
     }
 
-    /// <summary>All levels.</summary>
-    public IReadOnlyList<PriorityLevel> Levels { get; }
+    /// <summary>The long work of each client.</summary>
+    public ClientLoads Clients { get; }
+
+    /// <summary>The shared levels, and those of the clients that have long work now.</summary>
+    public IReadOnlyList<PriorityLevel> Levels => [.. _shared, .. Clients.Levels];
+
+    /// <summary>The load of each kind of level, for the metrics.</summary>
+    public IEnumerable<(string Level, PriorityLevelStats Load)> Totals =>
+        _shared.Select(level => (level.Name, level.Load)).Concat(Clients.Totals);
 
     /// <summary>
     /// The metered cost that this node's clients may put into the log in a second. The default is about a tenth of a
@@ -103,7 +84,7 @@ internal sealed partial class FairQueuing : IDisposable
     {
         // The node's own writes are exempt from queuing. The node itself writes only to renew leases, or to clean up
         // after a request that was already admitted.
-        if (!_isEnabled || call.Caller.Account == AuthAccount.ClusterNumber)
+        if (call.Caller.Account == AuthAccount.ClusterNumber)
         {
             return default;
         }
@@ -133,69 +114,38 @@ internal sealed partial class FairQueuing : IDisposable
     }
 
     /// <summary>
-    /// Admits a transaction with ranges, once its client's earlier writes are within the client's share of
-    /// <see cref="CostPerSecond"/>.
+    /// Admits a long write among its client's long work. Afterwards, it needs <see cref="Admit"/> like any other write.
     /// </summary>
     /// <remarks>
-    /// Every node repeats such a write's comparisons, while the node that receives it has almost no other work with it.
-    /// At that node's own pace, a node that also serves clients would fall ever further behind.
+    /// Every node repeats such a write's work, while the node that receives it has almost no other work with it. At that
+    /// node's own pace, a node that also serves clients would fall ever further behind.
     /// </remarks>
-    /// <param name="call">A call with a fixed deadline.</param>
-    /// <returns>A ticket that has its seats, or the error to respond with.</returns>
-    public async ValueTask<(AdmissionTicket Ticket, Problem? Problem)> AdmitAtRateAsync(
-        ServiceCallContext call,
-        long cost,
-        int bytes
-    )
+    public AdmissionTicket AdmitLongWrite(in ServiceCallContext call)
     {
-        string client = FlowOf(call.Caller).Client;
-        long giveUpMs = _host.Clock.NowMs + MaxWaitMs(call);
-        while (true)
+        RequestFlowId flow = FlowOf(call.Caller);
+        PriorityLevel level = Clients.Of(flow.Client).Writes;
+        if (level.TryTake(cost: 1, out ConcurrencyPermit seat))
         {
-            int waitMs = (int)Math.Ceiling(_throttle.WaitOf(client).TotalMilliseconds);
-            if (waitMs > 0 && _host.Clock.NowMs + waitMs > giveUpMs)
-            {
-                return (default, OverRate(client, waitMs));
-            }
-
-            if (waitMs > 0)
-            {
-                await _host.DelayAsync(waitMs);
-            }
-
-            AdmissionTicket ticket = Admit(call, cost, bytes);
-            if (ticket.Queued is not null && !await ticket.Queued)
-            {
-                return (default, Explain(ticket.Queued));
-            }
-
-            // The client's other writes may have used up its share meanwhile.
-            if (_throttle.WaitOf(client) == TimeSpan.Zero)
-            {
-                return (ticket.Awaited(), null);
-            }
-
-            ticket.Cancel();
+            return new AdmissionTicket(queued: null, seat, unpaidCost: 0);
         }
+
+        QueuedRequest queued = new(level, flow, cost: 1) { MaxWaitMs = MaxWaitMs(call) };
+        return new AdmissionTicket(queued, seats: default, unpaidCost: 0);
     }
 
-    /// <summary>
-    /// Counts a write's <see cref="KvResult.Cost"/> against its client's rate. Call this before the write's ticket
-    /// ends.
-    /// </summary>
-    public void Charge(in Caller caller, long cost)
+    /// <summary>Ends a ticket of <see cref="AdmitLongWrite"/>, and adds the write to its client's debt.</summary>
+    /// <param name="cost">The write's <see cref="KvResult.Cost"/>.</param>
+    public void EndLongWrite(in Caller caller, in AdmissionTicket ticket, long cost)
     {
-        if (_isEnabled && cost > 0)
-        {
-            _throttle.Charge(FlowOf(caller).Client, TimeSpan.FromSeconds((double)cost / CostPerSecond));
-        }
+        Clients.Charge(FlowOf(caller).Client, TimeSpan.FromSeconds((double)cost / CostPerSecond));
+        ticket.End(hasSucceeded: false, RequestCost.SeatsOf(cost));
     }
 
     /// <summary>
     /// Waits until a long read may run its next time slice on the thread pool. The time slice ends when the caller next
     /// waits, so waiting for a slow client does not count against the concurrency limit.
     /// </summary>
-    public ScanTimeSlice NextTimeSlice(in Caller caller) => new(IsPoolIdle() ? null : Scan(caller, maxWaitMs: null));
+    public ScanTimeSlice NextTimeSlice(in Caller caller) => new(QueueSlice(caller, maxWaitMs: null));
 
     /// <inheritdoc cref="NextTimeSlice(in Caller)"/>
     /// <exception cref="OperationCanceledException">The client has left.</exception>
@@ -212,7 +162,7 @@ internal sealed partial class FairQueuing : IDisposable
     /// <returns>Null, or the error to respond with.</returns>
     public async ValueTask<Problem?> FirstTimeSliceAsync(ServiceCallContext call)
     {
-        QueuedRequest? queued = IsPoolIdle() ? null : Scan(call.Caller, _isEnabled ? MaxWaitMs(call) : null);
+        QueuedRequest? queued = QueueSlice(call.Caller, MaxWaitMs(call));
         return queued is null || await queued ? null : Explain(queued);
     }
 
@@ -224,6 +174,18 @@ internal sealed partial class FairQueuing : IDisposable
         if (_warnings.TryPass(_host.Clock.NowMs, out _))
         {
             LogRejected(_log, client, level, rejected.Level.Load.Rejected);
+        }
+
+        if (rejected.Level.Owner is { } load)
+        {
+            return new Problem(
+                ProblemType.RateLimited,
+                $"The {client} has used up its share of long work on this node, and the request waited {rejected.BacklogMs} ms "
+                    + $"in its queue for {level}. This request changed nothing. Use fewer or smaller ranges."
+            )
+            {
+                RetryAfterSeconds = 1 + (int)load.Wait.TotalSeconds,
+            };
         }
 
         string why =
@@ -243,10 +205,12 @@ internal sealed partial class FairQueuing : IDisposable
     /// <inheritdoc/>
     public void Dispose()
     {
-        foreach (PriorityLevel level in Levels)
+        foreach (PriorityLevel level in _shared)
         {
             level.Dispose();
         }
+
+        Clients.Dispose();
     }
 
     private static RequestFlowId FlowOf(in Caller caller) =>
@@ -259,15 +223,11 @@ internal sealed partial class FairQueuing : IDisposable
     )]
     private static partial void LogRejected(ILogger logger, string client, string level, long rejected);
 
-    private Problem OverRate(string client, int waitMs) =>
-        new(
-            ProblemType.RateLimited,
-            $"Writes through this node may cost {CostPerSecond} a second, and {client} has used up its share. This request changed nothing. "
-                + "Compare smaller ranges, or raise the setting requestCostMax."
-        )
-        {
-            RetryAfterSeconds = 1 + (waitMs / 1000),
-        };
+    private PriorityLevel NewSharedLevel(string name)
+    {
+        AdaptiveLimit limit = new(MinSeats, MaxSeats, TargetDelay, () => _host.StartedReplica.Counters.ApplyTimeUs);
+        return new PriorityLevel(name, limit, _host.Supervisor) { MaxWaitingBytes = _host.Budget.FairQueueBytes };
+    }
 
     /// <summary>
     /// A request may wait in the queue for 3/4 of the time until its deadline. Without this margin, a write could be
@@ -276,17 +236,20 @@ internal sealed partial class FairQueuing : IDisposable
     private long MaxWaitMs(in ServiceCallContext call) =>
         (call.DeadlineFrom(_host.Clock.NowMs, _settings) - _host.Clock.NowMs) * 3 / 4;
 
-    /// <summary>
-    /// True if the caller may continue on its pool thread without queuing, because no other work is waiting for a
-    /// thread.
-    /// </summary>
-    private bool IsPoolIdle() =>
-        SynchronizationContext.Current is null
-        && Thread.CurrentThread.IsThreadPoolThread
-        && (!_isEnabled || (_scans.HasFreeSeat && ThreadPool.PendingWorkItemCount == 0));
-
-    private QueuedRequest Scan(in Caller caller, long? maxWaitMs) =>
-        new(_scans, FlowOf(caller), cost: 1) { MaxWaitMs = maxWaitMs, TimePerCost = ScanTimePerCost };
+    /// <summary>Creates the request for a time slice.</summary>
+    /// <returns>
+    /// Null if the caller may simply go on. That harms nobody if no other work waits for a thread, and the client has no
+    /// other long work and no debt.
+    /// </returns>
+    private QueuedRequest? QueueSlice(in Caller caller, long? maxWaitMs)
+    {
+        RequestFlowId flow = FlowOf(caller);
+        bool isPoolIdle =
+            SynchronizationContext.Current is null
+            && Thread.CurrentThread.IsThreadPoolThread
+            && ThreadPool.PendingWorkItemCount == 0;
+        return isPoolIdle && Clients.IsIdle(flow.Client) ? null : Clients.NewTimeSlice(flow, maxWaitMs);
+    }
 }
 
 /// <summary>
@@ -303,17 +266,11 @@ internal readonly struct AdmissionTicket(QueuedRequest? queued, ConcurrencyPermi
 
     private ConcurrencyPermit Seats => queued?.Seats ?? seats;
 
-    /// <summary>The same ticket, after <see cref="Queued"/> has got its seats.</summary>
-    public AdmissionTicket Awaited() => new(queued: null, Seats, unpaidCost);
-
     /// <summary>Releases the call's seats. Call this exactly once.</summary>
     /// <param name="hasSucceeded">True if the write was applied or the read was confirmed.</param>
     /// <param name="extraCost">See <see cref="RequestCost.SeatsOf"/>.</param>
     public void End(bool hasSucceeded, long extraCost = 0) =>
         Seats.Release(hasSucceeded, Math.Max(unpaidCost, extraCost));
-
-    /// <summary>Releases the seats of a call that has done nothing, in place of <see cref="End"/>.</summary>
-    public void Cancel() => Seats.Release(isSample: false);
 }
 
 /// <summary>

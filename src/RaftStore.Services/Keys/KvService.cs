@@ -140,12 +140,13 @@ internal sealed class KvService(
         }
 
         ReadOnlyMemory<byte> encoded = command.Encode();
-        AdmissionTicket admission = fairness.Admit(
-            call,
-            RequestCost.Estimate<TCommand>(encoded.Length),
-            encoded.Length
-        );
-        return ProposeAsync(call, encoded, admission, command.ValueBytes > 0, resumeOn);
+        long seats = RequestCost.Estimate<TCommand>(encoded.Length);
+        if (call.IsLong || typeof(TCommand) == typeof(DeleteRangeCommand))
+        {
+            return ProposeLongAsync(call, encoded, seats, command.ValueBytes > 0);
+        }
+
+        return ProposeAsync(call, encoded, seats, command.ValueBytes > 0, resumeOn);
     }
 
     /// <summary>Proposes a revert, and waits for its outcome.</summary>
@@ -165,14 +166,7 @@ internal sealed class KvService(
             return ValueTask.FromResult(RefuseWrite(RefusalReason.NodeQuota));
         }
 
-        ReadOnlyMemory<byte> encoded = command.Encode();
-        return ProposeAsync(
-            call,
-            encoded,
-            fairness.Admit(call, seats, encoded.Length),
-            hasValues: true,
-            ContinuationThread.ThreadPool
-        );
+        return ProposeLongAsync(call, command.Encode(), seats, hasValues: true);
     }
 
     /// <summary>
@@ -209,35 +203,18 @@ internal sealed class KvService(
         {
             call.Audit?.NoteLeases(transaction);
             using KvReader? before = Replica.OpenReader();
-            long cost = RequestCost.Estimate(transaction, command.Length) + SeatsToCompare(transaction, before);
-            AdmissionTicket admission;
-            if (transaction.Ranges == 0)
-            {
-                admission = fairness.Admit(call, cost, command.Length);
-            }
-            else
-            {
-                // Ranges can be costly to apply, so the client's rate is limited too. Fix the deadline first, so that
-                // the wait counts towards it.
-                call = call with { DeadlineMs = DeadlineOf(call) };
-                (admission, Problem? overRate) = await fairness.AdmitAtRateAsync(call, cost, command.Length);
-                if (overRate is not null)
-                {
-                    return new ChangeOutcome(default, overRate);
-                }
-            }
-
-            ChangeOutcome written = await ProposeAsync(
-                call,
-                command,
-                admission,
-                transaction.ValueBytes > 0,
-                ContinuationThread.ThreadPool
-            );
+            long seats = RequestCost.Estimate(transaction, command.Length) + SeatsToCompare(transaction, before);
+            bool hasValues = transaction.ValueBytes > 0;
+            ChangeOutcome written =
+                transaction.Ranges > 0
+                    ? await ProposeLongAsync(call, command, seats, hasValues)
+                    : await ProposeAsync(call, command, seats, hasValues, ContinuationThread.ThreadPool);
             return Audited(WithReader(written, before));
         }
 
-        using ReadOutcome read = await ScanAsync(call, new ReadConstraints(IsStale: isStale));
+        ReadConstraints constraints = new(IsStale: isStale) { ReadsKeys = true };
+        using ReadOutcome read =
+            transaction.Ranges > 0 ? await ScanAsync(call, constraints) : await ReadAsync(call, constraints);
         if (read.Problem is not null)
         {
             return new ChangeOutcome(default, read.Problem);
@@ -427,21 +404,54 @@ internal sealed class KvService(
     }
 
     /// <summary>
+    /// Like <see cref="ProposeAsync"/>, but first waits behind the client's other long work, and charges the client
+    /// afterwards.
+    /// </summary>
+    private async ValueTask<ChangeOutcome> ProposeLongAsync(
+        ServiceCallContext call,
+        ReadOnlyMemory<byte> unguarded,
+        long seats,
+        bool hasValues
+    )
+    {
+        // The wait counts towards the request's timeout.
+        call = call with { DeadlineMs = DeadlineOf(call) };
+        AdmissionTicket turn = fairness.AdmitLongWrite(call);
+        if (turn.Queued is not null && !await turn.Queued)
+        {
+            return new ChangeOutcome(default, fairness.Explain(turn.Queued));
+        }
+
+        long cost = 0;
+        try
+        {
+            ChangeOutcome outcome = await ProposeAsync(call, unguarded, seats, hasValues, ContinuationThread.ThreadPool);
+            cost = outcome.Result.Cost;
+            return outcome;
+        }
+        finally
+        {
+            fairness.EndLongWrite(call.Caller, turn, cost);
+        }
+    }
+
+    /// <summary>
     /// Checks a command, proposes it, and waits for its outcome. A usual write is suspended only once, at the end.
     /// </summary>
     /// <param name="unguarded">
     /// The encoded command, still without the caller's credential, idempotency key and fence.
     /// </param>
-    /// <param name="admission">The write's ticket, which this method ends.</param>
+    /// <param name="seats">The estimated cost in fair queuing.</param>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<ChangeOutcome> ProposeAsync(
         ServiceCallContext call,
         ReadOnlyMemory<byte> unguarded,
-        AdmissionTicket admission,
+        long seats,
         bool hasValues,
         ContinuationThread resumeOn
     )
     {
+        AdmissionTicket admission = fairness.Admit(call, seats, unguarded.Length);
         if (admission.Queued is not null)
         {
             // The wait in the queue counts towards the request's timeout.
@@ -506,7 +516,6 @@ internal sealed class KvService(
             );
             isApplied = written.Certainty == WriteCertainty.Applied;
             extraCost = RequestCost.SeatsOf(written.Result.Cost);
-            fairness.Charge(call.Caller, written.Result.Cost);
             AddToTotalCost(written.Result);
             return OutcomeOf(call, written);
         }

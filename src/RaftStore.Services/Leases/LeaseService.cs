@@ -2,6 +2,7 @@ using RaftStore.Kv;
 using RaftStore.Node;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
+using RaftStore.Services.Fairness;
 using RaftStore.Services.Keys;
 
 namespace RaftStore.Services.Leases;
@@ -99,8 +100,8 @@ internal sealed class LeaseService
     }
 
     /// <summary>
-    /// Proposes a command that may end a lease. The command does not name the lease's keys, so they are looked up for
-    /// the audit log.
+    /// Proposes a command that may end a lease. The command does not name the lease's keys, so they are looked up: for
+    /// the audit log, and to find out whether deleting them is long work.
     /// </summary>
     /// <param name="leaseIn">Returns the lease that the command would end in a state; 0 for none.</param>
     public async ValueTask<ChangeOutcome> EndAsync<TCommand>(
@@ -110,17 +111,17 @@ internal sealed class LeaseService
     )
         where TCommand : IKvCommand
     {
-        if (call.Audit is not { } audit)
+        if (call.Audit is not null)
         {
-            return await _store.WriteAsync(call, command);
+            await _permissions.TryCatchUpAsync();
         }
 
-        await _permissions.TryCatchUpAsync();
         KvLease? lease = View is { } view ? view.Table<LeasesView>().Find(leaseIn(view)) : null;
-        ChangeOutcome outcome = await _store.WriteAsync(call, command);
+        bool isLong = lease is not null && RequestCost.SeatsOf(lease.Keys.Count) > 0;
+        ChangeOutcome outcome = await _store.WriteAsync(call with { IsLong = isLong }, command);
         if (lease is not null && outcome.Problem is null or { Type.LeavesOutcomeUnknown: true })
         {
-            audit.NoteKeysOf(lease, KeyAccess.Write);
+            call.Audit?.NoteKeysOf(lease, KeyAccess.Write);
         }
 
         return outcome;

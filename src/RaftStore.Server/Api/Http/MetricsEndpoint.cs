@@ -1,13 +1,14 @@
 using RaftStore.Server.Requests;
 using RaftStore.Server.Responses;
 using RaftStore.Server.Telemetry;
+using RaftStore.Services.Fairness;
 
 namespace RaftStore.Server.Api.Http;
 
 /// <summary>
 /// <c>GET /metrics</c>: the server's instruments, for Prometheus. <c>docs/reference/metrics.md</c> lists them.
 /// </summary>
-internal sealed class MetricsEndpoint(PrometheusExporter exporter, CommonHeaders common)
+internal sealed class MetricsEndpoint(PrometheusExporter exporter, CommonHeaders common, FairQueuing fairness)
 {
     public void Map(IEndpointRouteBuilder app)
     {
@@ -16,14 +17,20 @@ internal sealed class MetricsEndpoint(PrometheusExporter exporter, CommonHeaders
     }
 
     /// <summary>Responds to a scrape.</summary>
-    private ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request)
+    private async ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request)
     {
+        // A scrape takes about as long as a time slice of a list.
+        if (await fairness.FirstTimeSliceAsync(request.Call) is { } rejected)
+        {
+            return rejected;
+        }
+
         common.Apply(context.Response);
         FixedLengthBody.Write(
             context.Response,
             PrometheusExporter.MediaType,
             Encoding.UTF8.GetBytes(exporter.Scrape())
         );
-        return default;
+        return null;
     }
 }

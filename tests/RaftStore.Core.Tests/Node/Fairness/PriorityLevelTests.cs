@@ -141,41 +141,6 @@ public sealed class PriorityLevelTests
     }
 
     [Fact]
-    public void ShortScan_BesideOneLongScanOnEachOfManyConnections_IsServedNext()
-    {
-        const long SliceUs = 5000;
-        using LevelHarness harness = new(AdaptiveLimit.Fixed(1));
-        for (int i = 0; i < 100; i++)
-        {
-            Scan(i);
-        }
-
-        // The cost of a scan is known after its first slices.
-        harness.RunFor(3 * 100 * SliceUs);
-        int served = 0;
-        for (int connection = 1000; connection < 1100; connection++)
-        {
-            long deadlineUs = harness.NowUs + (3 * SliceUs);
-            Slice(connection).OnCompleted(() => served += harness.NowUs <= deadlineUs ? 1 : 0);
-            harness.RunFor(10 * SliceUs);
-        }
-
-        // A few connections share their first queue with a scan.
-        Assert.InRange(served, 90, 100);
-
-        QueuedRequest Slice(int connection) =>
-            new(harness.Level, new("shared", connection), cost: 1) { TimePerCost = TimeSpan.FromMicroseconds(50) };
-
-        void Scan(int connection) =>
-            Slice(connection)
-                .OnCompleted(() =>
-                {
-                    harness.Spend(SliceUs);
-                    Scan(connection);
-                });
-    }
-
-    [Fact]
     public void FullQueue_NewcomerArrives_RejectsTheGreedyClient()
     {
         using LevelHarness harness = new(AdaptiveLimit.Fixed(1), maxWaiting: 100);
@@ -210,58 +175,23 @@ public sealed class PriorityLevelTests
         Assert.Equal((QueueRejection.TimedOut, 500), (request.Rejection, request.BacklogMs));
     }
 
-    [Fact]
-    public void Turn_CallerWaitsForSomethingElse_HoldsNoSeat()
-    {
-        using LevelHarness harness = new(AdaptiveLimit.Fixed(1));
-        List<long> usedInTurn = [];
-        for (int i = 0; i < 3; i++)
-        {
-            new QueuedRequest(harness.Level, new RequestFlowId("client", i), cost: 1)
-            {
-                TimePerCost = TimeSpan.FromMicroseconds(1),
-            }.OnCompleted(() => usedInTurn.Add(harness.Level.Load.UsedSeats));
-        }
-
-        harness.RunFor(1);
-
-        Assert.Equal([1, 1, 1], usedInTurn);
-        Assert.Equal(0, harness.Level.Load.UsedSeats);
-    }
-
     [Theory]
     [InlineData(5_000, false)]
     [InlineData(100_000, true)]
-    public void Turns_WithABacklog_ArePacedOnlyWhileWritesAreSlow(long writeUs, bool isPaced)
+    public void Level_RequestMissesTheTarget_IsSlowForASecond(long writeUs, bool isSlow)
     {
-        using LevelHarness harness = new(AdaptiveLimit.Fixed(1));
-        AdaptiveLimit limit = new(256, 256, TimeSpan.FromMilliseconds(20), () => 0);
-        using PriorityLevel writes = new("writes", limit, Supervisors.Strict(harness)) { Background = harness.Level };
-        int turns = 0;
-        Write(durationUs: 1000);
-        Write(writeUs);
-        harness.RunFor(writeUs - 1);
-        for (int i = 0; i < 10; i++)
+        using LevelHarness harness = new(new AdaptiveLimit(256, 256, TimeSpan.FromMilliseconds(20), () => 0));
+        foreach (long durationUs in (long[])[1000, writeUs])
         {
-            new QueuedRequest(harness.Level, new RequestFlowId("client", i), cost: 1)
-            {
-                TimePerCost = TimeSpan.FromMicroseconds(1),
-            }.OnCompleted(() =>
-            {
-                turns++;
-                harness.Spend(5000);
-            });
+            Assert.True(harness.Level.TryTake(cost: 1, out ConcurrencyPermit seats));
+            harness.RunFor(durationUs);
+            seats.Release(isSample: true);
         }
 
-        harness.RunFor(50_000);
-        Assert.Equal(isPaced, turns < 10);
-        harness.RunFor(Second);
-        Assert.Equal((10, 0), (turns, harness.Level.Load.UsedSeats));
-
-        void Write(long durationUs) =>
-            LevelHarness.Send(new QueuedRequest(writes, new RequestFlowId("other", 1), cost: 1), seats =>
-                harness.After(durationUs, () => seats.Release(isSample: true))
-            );
+        harness.RunFor(Second - 1);
+        Assert.Equal(isSlow, harness.Level.IsSlow);
+        harness.RunFor(1);
+        Assert.False(harness.Level.IsSlow);
     }
 
     [Fact]

@@ -324,8 +324,7 @@ public sealed class ClientPipeWriterTests
                 InitialMembers = [],
                 Advertise = "",
                 PeerAdvertise = "",
-            },
-            TimeProvider.System
+            }
         );
 
         public Client(MemoryLimiter unread, byte address)

@@ -95,9 +95,7 @@ public sealed class FairQueuingTests
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = etcd.Open(EtcdMethods.Watch);
         await stream.CreateAsync(new() { Key = "x"u8.ToArray(), StartRevision = revision });
         Assert.True((await stream.NextAsync()).Created);
-        await Eventually.HoldsAsync("the watch is queued", () =>
-            server.HasMetricAsync("""raftstore_queue_waiting{level="scans"} 1""")
-        );
+        await Eventually.HoldsAsync("the watch is queued", () => Level(server, "scans").Load.Waiting == 1);
 
         release();
 
@@ -143,8 +141,8 @@ public sealed class FairQueuingTests
     public async Task LongBodies_WaitToBeParsed_CountAgainstTheMemoryForRequests(string path)
     {
         await using TestServer server = await TestServer.StartReadyAsync(("request-timeout", "10m"));
-        PriorityLevel scans = Levels(server).Single(level => level.Name == "scans");
         Action release = TakeAll(server, "scans");
+        PriorityLevel scans = Level(server, "scans");
         MemoryLimiter memory = server.Service<MemoryBudget>().Requests;
         Task<HttpResponseMessage> list = server.Client.GetAsync("/v1/kv");
         await Eventually.HoldsAsync("the list is queued", () => scans.Load.Waiting == 1);
@@ -169,7 +167,7 @@ public sealed class FairQueuingTests
         );
         using EtcdCaller greedy = new(server.BaseAddress, sharesOneConnection: true);
         using EtcdCaller modest = new(server.BaseAddress);
-        PriorityLevel writes = Levels(server).Single(level => level.Name == "writes");
+        PriorityLevel writes = Level(server, "writes");
         Action release = TakeAll(server, "writes");
         List<Task> puts = [];
         while (await IsQueuedAsync(greedy)) { }
@@ -201,7 +199,7 @@ public sealed class FairQueuingTests
             ("enable-fault-injection", "true")
         );
         using EtcdCaller greedy = new(server.BaseAddress);
-        PriorityLevel writes = Levels(server).Single(level => level.Name == "writes");
+        PriorityLevel writes = Level(server, "writes");
         foreach (int[] keys in Enumerable.Range(0, 500).Chunk(100))
         {
             RequestOp[] puts =
@@ -242,7 +240,7 @@ public sealed class FairQueuingTests
             ("enable-fault-injection", "true")
         );
         using EtcdCaller etcd = new(server.BaseAddress);
-        PriorityLevel writes = Levels(server).Single(level => level.Name == "writes");
+        PriorityLevel writes = Level(server, "writes");
         RequestOp[] puts =
         [
             .. Enumerable
@@ -264,24 +262,40 @@ public sealed class FairQueuingTests
         Assert.Equal((1 + (10 * (8 + 32) / 16), HttpStatusCode.OK), (seats, (await revert).StatusCode));
     }
 
+    // Defect: a flood of scrapes delayed all other clients.
     [Fact]
-    public async Task Write_FairQueuingIsDisabled_NeedsNoSeat()
+    public async Task Scrape_ClientHasOtherLongWork_WaitsBehindIt()
     {
-        await using TestServer server = await TestServer.StartReadyAsync(("disable-fair-queuing", "true"));
-        TakeAll(server, "writes");
+        await using TestServer server = await TestServer.StartReadyAsync(("request-timeout", "10m"));
+        Action release = TakeAll(server, "scans");
+        Task<string> scrape = server.Client.GetStringAsync("/metrics");
+        await Eventually.HoldsAsync("the status shows the wait", async () =>
+            (await server.Client.GetStringAsync("/v1/status")).Contains(
+                """{"client":"address 127.0.0.1","level":"scans","waiting":1}"""
+            )
+        );
 
-        Assert.Equal(HttpStatusCode.OK, (await server.Client.PutAsync("/v1/kv/x", Json("x"))).StatusCode);
+        release();
+
+        Assert.Contains("""raftstore_queue_waiting{level="long-writes"} 0""", await scrape);
     }
 
     private static StringContent Json(string body) => new(body, Encoding.UTF8, "application/json");
 
     private static IReadOnlyList<PriorityLevel> Levels(TestServer server) => server.Service<FairQueuing>().Levels;
 
+    /// <summary>A shared level, or one of the test's own client.</summary>
+    private static PriorityLevel Level(TestServer server, string name)
+    {
+        server.Service<FairQueuing>().Clients.Of("address 127.0.0.1");
+        return Levels(server).Single(level => level.Name == name);
+    }
+
     /// <summary>Takes every seat of a priority level, including the reserve for cheap requests.</summary>
     /// <returns>An action that releases the seats.</returns>
     private static Action TakeAll(TestServer server, string name)
     {
-        PriorityLevel level = Levels(server).Single(one => one.Name == name);
+        PriorityLevel level = Level(server, name);
         Assert.True(level.TryTake(cost: 1_000_000, out ConcurrencyPermit seats));
         QueuedRequest reserve = new(level, new RequestFlowId("test", 0), level.ReserveSeats);
         if (reserve.Cost > 0)

@@ -75,7 +75,7 @@ internal sealed class GetBatchHandler(KvService store, CommonHeaders common)
 
         StoredItem[] items = new StoredItem[keys.Count];
         long revision;
-        using (ReadOutcome read = await store.ScanAsync(request.Call, default))
+        using (ReadOutcome read = await store.ReadAsync(request.Call, new ReadConstraints { ReadsKeys = true }))
         {
             if (read.Problem is not null)
             {
