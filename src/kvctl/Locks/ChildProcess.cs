@@ -43,8 +43,8 @@ internal static partial class ChildProcess
 
     /// <summary>Starts a program, and waits until it has ended.</summary>
     /// <param name="interrupted">
-    /// Cancelled by Ctrl-C or SIGTERM. The child and its descendants get Ctrl-C from the terminal, and SIGTERM from
-    /// kvctl.
+    /// Cancelled by Ctrl-C or SIGTERM. The child and its descendants get Ctrl-C from the terminal, and the first
+    /// SIGTERM from kvctl.
     /// </param>
     /// <param name="lost">Cancelled when the lock is lost.</param>
     /// <returns>The exit code; null if the program was killed because the lock was lost.</returns>
@@ -62,9 +62,12 @@ internal static partial class ChildProcess
         ];
         try
         {
+            // The child already runs before Start returns. A SIGTERM that comes then is forwarded after the start.
+            using CancellationTokenSource terminated = new();
+            using var listening = PosixSignalRegistration.Create(PosixSignal.SIGTERM, _ => terminated.Cancel());
             using Process process = Start(start);
             int id = process.Id;
-            using var forwarding = PosixSignalRegistration.Create(PosixSignal.SIGTERM, _ =>
+            using CancellationTokenRegistration forwarding = terminated.Token.Register(() =>
                 SignalTree(id, TerminateSignal)
             );
             using var end = CancellationTokenSource.CreateLinkedTokenSource(lost);

@@ -227,7 +227,7 @@ public sealed class LockCommandTests
     public async Task Lock_Terminated_TellsTheCommandAndKeepsTheLockUntilItEnds()
     {
         using var server = new ScriptedServer(Granted);
-        const string Script = "trap 'exit 7' TERM; while :; do kill -TERM $PPID; sleep 1; done";
+        const string Script = "trap 'exit 7' TERM; kill -TERM $PPID; while :; do sleep 1; done";
 
         (int code, _) = await ServerProcess.KvctlAsync(
             "--endpoints",
