@@ -50,7 +50,7 @@ public sealed record KvLimits
 
     /// <summary>
     /// What one transaction, range delete or revert may cost; a key that is read or deleted costs 1. The default lets a
-    /// transaction read and delete a million keys, or compare 300,000.
+    /// transaction read and delete a million keys, or compare 300,000. A lease holds at most this many keys.
     /// </summary>
     public int MaxRequestCost { get; init; } = 3_000_000;
 

@@ -108,6 +108,9 @@ public enum KvStatus : byte
 
     /// <summary>The result of an increment does not fit into a 64-bit integer; nothing changed.</summary>
     Overflow = 25,
+
+    /// <summary>The lease would have more keys than <see cref="KvLimits.MaxRequestCost"/>; nothing changed.</summary>
+    LeaseFull = 26,
 }
 
 /// <summary>A lease that was granted or renewed.</summary>
@@ -334,7 +337,7 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
         if (
             source.Length < HeaderBytes
             || source[0] != Format
-            || source[1] > (byte)KvStatus.Overflow
+            || source[1] > (byte)KvStatus.LeaseFull
             || source[2] > QuotaPayload
             || source[3] > (LeaseFlag | CostFlag)
         )

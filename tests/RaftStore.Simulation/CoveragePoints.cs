@@ -224,7 +224,7 @@ internal static class CoveragePoints
         "revert refused after a change",
         "revert restored a prefix",
         "server waited for a client that did not read",
-        "stalled client evicted",
+        "largest client evicted",
         "store had thousands of keys",
         "supervised job failed",
         "time found its revision",

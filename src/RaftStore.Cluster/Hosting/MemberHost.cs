@@ -4,7 +4,8 @@ using RaftStore.Cluster.Transport;
 namespace RaftStore.Cluster.Hosting;
 
 /// <summary>What the management of members needs from a node, beyond its replica. Thread-safe.</summary>
-internal abstract class MemberHost(ServerSettings settings, TimeProvider? time) : ReplicaHost(settings, time)
+internal abstract class MemberHost(ServerSettings settings, TimeProvider? time, int processors)
+    : ReplicaHost(settings, time, processors)
 {
     /// <summary>Probes a peer address to learn which node listens on it.</summary>
     /// <param name="peer">The address, as host:port.</param>

@@ -1,5 +1,5 @@
 using System.Diagnostics;
-using RaftStore.Cluster.Limits;
+using RaftStore.Cluster.Overload;
 using RaftStore.Kv;
 using RaftStore.Node;
 using RaftStore.Node.Runtime;
@@ -93,8 +93,8 @@ internal sealed class MemoryMonitor : IDisposable
     {
         long margin = wasLow ? MarginBytes(budget) : 0;
         bool isProcessFull = storeBytes + liveHeapBytes + margin > LowThresholdBytes(budget);
-        bool isQuotaTooLarge = limits is { } known && known.EffectiveQuotaBytes > budget.QuotaBytes;
-        return isProcessFull || (isQuotaTooLarge && storeBytes + margin > budget.QuotaBytes);
+        bool isQuotaTooLarge = limits is { } known && known.EffectiveQuotaBytes > budget.Shares.Quota;
+        return isProcessFull || (isQuotaTooLarge && storeBytes + margin > budget.Shares.Quota);
     }
 
     /// <summary>
@@ -153,13 +153,13 @@ internal sealed class MemoryMonitor : IDisposable
                     Status: { FreshAsOfMs: >= 0 } status,
                     View.Limits: { MemoryQuotaBytes: not KvLimits.None, EffectiveQuotaBytes: var quota }
                 }
-            && quota > _budget.QuotaBytes
+            && quota > _budget.Shares.Quota
             && quota != _warnedQuotaBytes
             && status.AppliedConfiguration.IsReadReplica(status.Id)
         )
         {
             _warnedQuotaBytes = quota;
-            NodeLog.ReadReplicaTooSmall(_log, _budget.QuotaBytes, quota);
+            NodeLog.ReadReplicaTooSmall(_log, _budget.Shares.Quota, quota);
         }
     }
 
@@ -209,7 +209,7 @@ internal sealed class MemoryMonitor : IDisposable
         ReplicaStatus status = _replica.Status;
         if (_isLow && status.Configuration.IsReadReplica(status.Id))
         {
-            NodeLog.ReadReplicaMemoryLow(_log, usedBytes, _budget.QuotaBytes, status.Term, status.AppliedIndex);
+            NodeLog.ReadReplicaMemoryLow(_log, usedBytes, _budget.Shares.Quota, status.Term, status.AppliedIndex);
         }
         else if (_isLow)
         {
@@ -217,7 +217,7 @@ internal sealed class MemoryMonitor : IDisposable
             NodeLog.MemoryLow(
                 _log,
                 usedBytes,
-                usedBytes < LowThresholdBytes(_budget) ? _budget.QuotaBytes : _budget.TotalBytes,
+                usedBytes < LowThresholdBytes(_budget) ? _budget.Shares.Quota : _budget.TotalBytes,
                 status.Term,
                 status.AppliedIndex
             );

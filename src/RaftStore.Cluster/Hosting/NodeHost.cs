@@ -74,7 +74,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     /// Called at most once, from any thread, when the node has failed and sends nothing more.
     /// </param>
     public NodeHost(ServerSettings settings, ILoggerFactory loggers, Action<Exception> onFatal)
-        : base(settings, time: null)
+        : base(settings, time: null, Environment.ProcessorCount)
     {
         _settings = settings;
         _onFatal = onFatal;

@@ -1,6 +1,6 @@
 using System.Security.Cryptography;
 using RaftStore.Cluster.Bootstrap;
-using RaftStore.Cluster.Limits;
+using RaftStore.Cluster.Overload;
 using RaftStore.Cluster.Settings;
 using RaftStore.Cluster.Tls;
 using RaftStore.Node;
@@ -22,12 +22,13 @@ internal abstract class ReplicaHost
     private readonly int _electionTimeoutMs;
 
     /// <param name="time">The machine's clock; null for the real one.</param>
-    protected ReplicaHost(ServerSettings settings, TimeProvider? time)
+    /// <param name="processors">The number of processors that the node may use.</param>
+    protected ReplicaHost(ServerSettings settings, TimeProvider? time, int processors)
     {
         _electionTimeoutMs = settings.MinElectionTimeoutMs;
         Supervisor = new Supervisor(time, Fail, LogFailure);
         Clock = new NodeClock(Time);
-        Budget = new MemoryBudget(settings.MaxMemoryBytes, Supervisor);
+        Budget = new MemoryBudget(settings.MaxMemoryBytes, new ClientLoads(processors, Supervisor));
     }
 
     /// <summary>Starts all tasks, threads and timers.</summary>
@@ -55,9 +56,6 @@ internal abstract class ReplicaHost
     /// Cancelled when the server begins to shut down. Requests may still be in progress when this token is cancelled.
     /// </summary>
     public abstract CancellationToken Stopping { get; }
-
-    /// <summary>The number of processors that the node may use.</summary>
-    public virtual int ProcessorCount => Environment.ProcessorCount;
 
     /// <summary>The replica; null until the node has started.</summary>
     public Replica? Replica => Started?.Replica;

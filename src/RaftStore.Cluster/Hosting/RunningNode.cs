@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using System.Security.Cryptography;
 using RaftStore.Cluster.Faults;
-using RaftStore.Cluster.Limits;
+using RaftStore.Cluster.Overload;
 using RaftStore.Cluster.Settings;
 using RaftStore.Cluster.Transport;
 using RaftStore.Node;
@@ -269,8 +269,8 @@ internal sealed class RunningNode : IDisposable
                 ShortensFirstElection = true,
                 ReadReplicaTimeoutMs = settings.ReadReplicaTimeoutMs,
                 DeadMemberTimeoutMs = settings.DeadMemberTimeoutMs,
-                CatchUpBytes = budget.LogCacheBytes,
-                MaxUnappliedBytes = budget.UnappliedBytes,
+                CatchUpBytes = budget.Shares.LogCache,
+                MaxUnappliedBytes = budget.Shares.Unapplied,
             },
             Cluster = identity.Cluster,
             Placement = new Placement(settings.Zone, settings.LeaderPriority),
@@ -278,9 +278,9 @@ internal sealed class RunningNode : IDisposable
             Time = clock.Time,
             TimeOfDayOffsetMs = clock.TimeOfDayOffsetMs,
             SnapshotLogBytes = settings.SnapshotLogBytes,
-            MaxInputBytes = budget.QueuedBytes,
-            MemoryQuotaBytes = budget.QuotaBytes,
-            MaxStoreBytes = budget.MaxStoreBytes,
+            MaxInputBytes = budget.Shares.Queued,
+            MemoryQuotaBytes = budget.Shares.Quota,
+            MaxStoreBytes = budget.Shares.MaxStore,
         };
     }
 

@@ -1,5 +1,5 @@
 using System.Collections.Immutable;
-using RaftStore.Cluster.Limits;
+using RaftStore.Cluster.Overload;
 using RaftStore.Storage.Files;
 
 namespace RaftStore.Cluster.Settings;

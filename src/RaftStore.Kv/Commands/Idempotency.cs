@@ -153,6 +153,7 @@ public static class Idempotency
             is KvStatus.QuotaReached
                 or KvStatus.PrefixQuotaReached
                 or KvStatus.TooManyLeases
+                or KvStatus.LeaseFull
                 or KvStatus.TooCostly
                 or KvStatus.Forbidden
                 or KvStatus.Unauthenticated;

@@ -240,7 +240,7 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
             return entry.Unchanged(status);
         }
 
-        // A transaction has checked the following three limits for all its puts together (HasCheckedQuota).
+        // A transaction has checked the following four limits for all its puts together (HasCheckedQuota).
         // Check the prefix's quota first, so that a tenant's oversized put never marks the whole store as full.
         if (state.Quotas.Count > 0 && !entry.HasCheckedQuota && CheckQuotas(state, was) is { } exceeded)
         {
@@ -258,6 +258,15 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
         )
         {
             return entry.Unchanged(KvStatus.TooManyLeases);
+        }
+
+        if (
+            !entry.HasCheckedQuota
+            && Lease.IsMove(was)
+            && !state.Leases.HasRoom(state.Limits, Lease.Number, moreKeys: 1)
+        )
+        {
+            return entry.Unchanged(KvStatus.LeaseFull);
         }
 
         KeyVersion version = state.Put(was, Key, ValueFor(was), Lease.Take(state, was));

@@ -47,6 +47,9 @@ internal sealed class TransactionCost(
     private bool _needsOldVersions;
     private bool _hasRanges;
 
+    /// <summary>How many keys the puts attach to each existing lease; null if there are none.</summary>
+    private SortedDictionary<long, int>? _attachedKeys;
+
     /// <summary>
     /// After <see cref="Check"/>: why the transaction must be refused, or <see cref="KvStatus.Done"/>.
     /// </summary>
@@ -255,6 +258,11 @@ internal sealed class TransactionCost(
             return KvStatus.TooManyLeases;
         }
 
+        if (_attachedKeys?.All(lease => state.Leases.HasRoom(limits, lease.Key, lease.Value)) == false)
+        {
+            return KvStatus.LeaseFull;
+        }
+
         return _putBytes > PutBytesLimit(limits) ? KvStatus.RangeTooLarge : KvStatus.Done;
     }
 
@@ -312,6 +320,12 @@ internal sealed class TransactionCost(
         _growthBytes += put.GrowthBytes(was);
         _resultBytes += put.WantsPrevious ? BytesOf(was.Live) : 0;
         _newLeases += put.Lease.More(changed.Leases, changed.Account, was);
+        if (put.Lease.IsMove(was))
+        {
+            _attachedKeys ??= [];
+            _attachedKeys[put.Lease.Number] = _attachedKeys.GetValueOrDefault(put.Lease.Number) + 1;
+        }
+
         return put.Key.Length > limits.MaxKeyBytes || put.Value.Length > limits.MaxValueBytes
             ? KvStatus.TooLarge
             : put.Check(changed, was);

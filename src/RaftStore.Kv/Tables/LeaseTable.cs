@@ -83,6 +83,13 @@ internal sealed class LeaseTable : StateTable
         || more == 0
         || _countByOwner.GetValueOrDefault(account) + more <= limits.MaxClientLeases;
 
+    /// <summary>
+    /// True if an existing lease may get this many more keys. Its end deletes them all at once and cannot be refused, so
+    /// it holds only as many as one request may delete.
+    /// </summary>
+    internal bool HasRoom(KvLimits limits, long id, int moreKeys) =>
+        (long)_leases[id].KeySet.Count + moreKeys <= limits.MaxRequestCost;
+
     /// <summary>The first unused id at or above the given id.</summary>
     internal long FreeIdFrom(long id)
     {

@@ -89,7 +89,7 @@ public sealed record Job(string Name, JobKind Kind)
     /// <summary>Compares the memory in use with the budget.</summary>
     public static readonly Job MemoryMonitor = new("memory monitor", JobKind.Side);
 
-    /// <summary>Evicts stalled transfers while memory is short.</summary>
+    /// <summary>Closes connections for those who wait for memory.</summary>
     public static readonly Job MemorySweep = new("memory sweep", JobKind.Side);
 
     /// <summary>Rejects requests that have been queued for too long.</summary>

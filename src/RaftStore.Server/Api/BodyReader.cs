@@ -2,7 +2,7 @@ using System.Numerics;
 using System.Runtime.CompilerServices;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http.Features;
-using RaftStore.Cluster.Limits;
+using RaftStore.Cluster.Overload;
 using RaftStore.Server.Checks;
 using RaftStore.Server.Overload;
 using RaftStore.Server.Requests;
@@ -11,32 +11,13 @@ namespace RaftStore.Server.Api;
 
 /// <summary>
 /// Reads the bodies of all requests. Each endpoint sets its own limit (<see cref="EndpointPolicy.BodyLimit"/>); all
-/// endpoints share <see cref="MemoryBudget.Requests"/>.
+/// endpoints share <see cref="MemoryBudget.Transfers"/>.
 /// </summary>
-internal sealed class BodyReader(MemoryBudget budget)
+internal static class BodyReader
 {
-    /// <summary>This many bytes of a body must arrive within each <see cref="ReadTimeout"/>.</summary>
-    private const int StepBytes = 4 << 10;
-
-    /// <summary>
-    /// Kestrel's minimum data rate is not enough, because it is averaged from the start of the request. A client could
-    /// send almost a whole megabyte at once and then stall for 15 minutes.
-    /// </summary>
-    private static readonly TimeSpan ReadTimeout = TimeSpan.FromSeconds(5);
-
-    /// <summary>
-    /// How long to wait before aborting a connection. The wait lets the error response reach the client.
-    /// </summary>
-    private static readonly TimeSpan AbortDelay = TimeSpan.FromMilliseconds(100);
-
-    private static readonly Problem TimedOut = new(
-        ProblemType.RequestTimeout,
-        $"The value stopped arriving: less than {StepBytes} bytes came in {ReadTimeout.TotalSeconds} s."
-    );
-
     /// <summary>Reads a whole JSON document, without parsing it.</summary>
     /// <returns>Null if <paramref name="body"/> holds the document; otherwise the error to respond with.</returns>
-    public ValueTask<Problem?> ReadJsonAsync(HttpContext context, EndpointPolicy policy, BodyBuffer body) =>
+    public static ValueTask<Problem?> ReadJsonAsync(HttpContext context, EndpointPolicy policy, BodyBuffer body) =>
         MediaTypes.IsJson(context.Request.ContentType)
             ? ReadAsync(context, policy, body)
             : ValueTask.FromResult<Problem?>(
@@ -49,7 +30,7 @@ internal sealed class BodyReader(MemoryBudget budget)
     /// <summary>Reads a whole body.</summary>
     /// <returns>Null if <paramref name="body"/> holds the whole body; otherwise the error to respond with.</returns>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    public async ValueTask<Problem?> ReadAsync(HttpContext context, EndpointPolicy policy, BodyBuffer body)
+    public static async ValueTask<Problem?> ReadAsync(HttpContext context, EndpointPolicy policy, BodyBuffer body)
     {
         HttpRequest http = context.Request;
         if (http.ContentLength is { } announced && await policy.BodyLimit(announced) is { } refused)
@@ -100,7 +81,7 @@ internal sealed class BodyReader(MemoryBudget budget)
     }
 
     /// <summary>Reads a long body. It gets a permit for its announced length before it gets a buffer.</summary>
-    private async ValueTask<Problem?> ReadLongAsync(
+    private static async ValueTask<Problem?> ReadLongAsync(
         HttpContext context,
         EndpointPolicy policy,
         BodyBuffer body,
@@ -108,23 +89,13 @@ internal sealed class BodyReader(MemoryBudget budget)
     )
     {
         PipeReader reader = context.Request.BodyReader;
-        RequestMemory memory = new(budget.Requests, context);
-        using ITimer timeout = budget.Supervisor.StartTimer(
-            Job.Request,
-            () => memory.Abort(TimedOut),
-            Timeout.InfiniteTimeSpan,
-            Timeout.InfiniteTimeSpan
-        );
-        long nextStepBytes = 0;
+        RequestMemory memory = new(context);
         while (true)
         {
-            long length = body.Length + read.Buffer.Length;
-            memory.SentBytes = length;
-
             // Without an announced length, the buffer and its permit double as the body grows.
+            long length = body.Length + read.Buffer.Length;
             long capacityBytes = context.Request.ContentLength ?? (long)BitOperations.RoundUpToPowerOf2((ulong)length);
-            Problem? tooLong = await policy.BodyLimit(length);
-            Problem? refused = tooLong ?? memory.AbortReason;
+            Problem? refused = await policy.BodyLimit(length);
             if (refused is null && !await memory.HoldAsync(capacityBytes))
             {
                 refused = RequestMemory.NoMemory;
@@ -134,12 +105,6 @@ internal sealed class BodyReader(MemoryBudget budget)
             {
                 body.Append(read.Buffer, (int)capacityBytes);
             }
-            else if (tooLong is null)
-            {
-                // The body is too slow, or there is no memory for it. One that is only too long is left for Kestrel to
-                // drain; see RemoveKestrelLimit.
-                CloseAfterResponse(context);
-            }
 
             Advance(reader, read.Buffer.End, read.Buffer.End);
             if (refused is not null || read.IsCompleted)
@@ -147,26 +112,18 @@ internal sealed class BodyReader(MemoryBudget budget)
                 return refused;
             }
 
-            // Restart the timeout only after a whole step, so that a trickle of bytes cannot keep the request alive.
-            if (length >= nextStepBytes)
-            {
-                nextStepBytes = length + StepBytes;
-                timeout.Change(ReadTimeout, ReadTimeout);
-            }
-
-            memory.WaitsForClient = true;
             try
             {
-                read = await reader.ReadBodyAsync(memory.Aborted);
+                read = await reader.ReadBodyAsync(memory.BeginRead(length));
             }
-            catch (OperationCanceledException) when (memory.AbortReason is { } reason)
+            catch (OperationCanceledException) when (memory.Stall is { } stall)
             {
-                CloseAfterResponse(context);
-                return reason;
+                context.Response.Headers.Connection = "close";
+                return stall;
             }
             finally
             {
-                memory.WaitsForClient = false;
+                memory.EndRead();
             }
         }
     }
@@ -184,22 +141,6 @@ internal sealed class BodyReader(MemoryBudget budget)
         {
             throw new ConnectionResetException(left.Message, left);
         }
-    }
-
-    /// <summary>
-    /// Closes the connection soon after the response. Otherwise the server would wait five more seconds for the rest of
-    /// the body, which may never arrive.
-    /// </summary>
-    private static void CloseAfterResponse(HttpContext context)
-    {
-        context.Response.Headers.Connection = "close";
-        context.Response.OnCompleted(AbortSoonAsync, context);
-    }
-
-    private static async Task AbortSoonAsync(object context)
-    {
-        await Task.Delay(AbortDelay);
-        ((HttpContext)context).Abort();
     }
 
     /// <summary>

@@ -1,8 +1,6 @@
-using RaftStore.Server.Connections;
 using RaftStore.Server.Requests;
 using RaftStore.Services.Audit;
-using RaftStore.Services.Fairness;
-using RaftStore.Services.Limits;
+using RaftStore.Services.Overload;
 
 namespace RaftStore.Server.Checks;
 
@@ -23,9 +21,7 @@ internal sealed class AccessControl(
     public async ValueTask<Problem?> CheckAsync(HttpContext context, ApiRequest request)
     {
         (Caller caller, Problem? problem) = await authenticator.IdentifyAsync(context, request);
-        Problem? rateLimited = IsSubjectToRateLimit(request, caller)
-            ? limits.TakeRequest(ClientOf(context, caller))
-            : null;
+        Problem? rateLimited = IsSubjectToRateLimit(request, caller) ? limits.TakeRequest(caller.Client) : null;
         problem = rateLimited ?? problem ?? permissions.Check(new ServiceCallContext(caller, request.Permission));
 
         // Such an endpoint gets the request anyway, and reports the refusal itself.
@@ -72,13 +68,6 @@ internal sealed class AccessControl(
         request.Permission == RequiredPermission.Keys
             ? $"{context.Request.Method} {((RouteEndpoint)context.GetEndpoint()!).RoutePattern.RawText!.Split("/{")[0]}"
             : $"{context.Request.Method} {request.Target.Path}";
-
-    private static ClientId ClientOf(HttpContext context, Caller caller)
-    {
-        ClientId client = ClientId.Of(caller);
-        context.Features.Get<ClientPipeWriter>()?.NoteClient(client);
-        return client;
-    }
 
     /// <summary>
     /// Callers with the endpoint's admin permission are exempt from the rate limit, so they can still manage an

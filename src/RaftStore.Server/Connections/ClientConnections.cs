@@ -4,7 +4,11 @@ using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
-using RaftStore.Services.Limits;
+using RaftStore.Cluster.Hosting;
+using RaftStore.Cluster.Limits;
+using RaftStore.Cluster.Overload;
+using RaftStore.Server.Overload;
+using RaftStore.Services.Overload;
 
 namespace RaftStore.Server.Connections;
 
@@ -13,13 +17,6 @@ internal sealed class ClientConnections
 {
     /// <summary>How long a connection may be idle.</summary>
     public static readonly TimeSpan KeepAliveTimeout = TimeSpan.FromMinutes(2);
-
-    /// <summary>
-    /// The node's memory divided by this number is how many HTTP/2 streams one connection may open, from 512 to 16,384.
-    /// That many streams take a few percent of the memory. The streams of all connections together are limited by
-    /// <see cref="Cluster.Limits.MemoryBudget.Streams"/>.
-    /// </summary>
-    private const int MemoryBytesPerStream = 512 << 10;
 
     /// <summary>
     /// The maximum number of connections to <c>--metrics-listen</c>. Metrics connections do not count against the limit
@@ -33,19 +30,33 @@ internal sealed class ClientConnections
     private readonly ILogger _log;
     private readonly int _maxByFiles;
     private readonly ConnectionLimiter _metricsLimiter;
-    private readonly NewStreamPacer _pacer;
+    private readonly HeapGuard? _heap;
+    private readonly LogThrottle _evictions = new(intervalMs: 10_000);
 
     /// <summary>
     /// Derives the limits from the settings, the memory, and the number of files that the process may open.
     /// </summary>
-    public ClientConnections(NodeService node, ClientLimits clients, ServerSettings settings, ILoggerFactory loggers)
+    public ClientConnections(
+        NodeHost host,
+        NodeService node,
+        ClientLimits clients,
+        ServerSettings settings,
+        ILoggerFactory loggers
+    )
     {
         _node = node;
         _clients = clients;
         _settings = settings;
         _log = loggers.CreateLogger("RaftStore.Http");
-        MaxStreams = (int)Math.Clamp(settings.MaxMemoryBytes / MemoryBytesPerStream, min: 512, max: 16 << 10);
-        _pacer = new NewStreamPacer(MaxStreams);
+        if (host.Tuning is { } tuning)
+        {
+            _heap = new HeapGuard(
+                node.Budget,
+                () => GC.GetTotalMemory(forceFullCollection: false),
+                tuning.CollectGarbage
+            );
+        }
+
         _maxByFiles = OpenFileLimit.MaxConnections(
             settings.MaxConnections,
             OpenFileLimit.Count(),
@@ -70,13 +81,9 @@ internal sealed class ClientConnections
     /// </summary>
     public string LimitedBy { get; private set; } = "";
 
-    /// <summary>
-    /// The maximum number of concurrent requests on an HTTP/2 connection. A gRPC client typically uses a single
-    /// connection, so the per-connection limit is also the limit for the whole client.
-    /// </summary>
-    public int MaxStreams { get; }
-
     private Supervisor Supervisor => _node.Host.Supervisor;
+
+    private bool HasTls => _node.ClientCertificates is not null;
 
     /// <summary>True if a request came to <c>--metrics-listen</c>.</summary>
     public static bool IsForMetrics(HttpContext context) => context.Features.Get<MetricsFeature>() is not null;
@@ -113,10 +120,7 @@ internal sealed class ClientConnections
 
     private void Resize()
     {
-        long maxByMemory = _node.ClientCertificates is null
-            ? _node.Budget.MaxConnections
-            : _node.Budget.MaxTlsConnections;
-        int limit = (int)Math.Min(_maxByFiles, maxByMemory);
+        int limit = (int)Math.Min(_maxByFiles, _node.Budget.Shares.MaxConnections(HasTls));
         if (limit < _maxByFiles)
         {
             LimitedBy = "max-memory";
@@ -148,13 +152,8 @@ internal sealed class ClientConnections
     private async Task AdmitAsync(ConnectionContext connection, ConnectionDelegate next)
     {
         // A connection needs two permits: one within its client's limit, and then one within the node's limit.
-        IDisposable? clientPermit = ClientPipeWriter.Attach(
-            connection,
-            _node.Budget.SendBuffers,
-            _clients,
-            _node.Clients,
-            _log
-        );
+        ClientId client = ClientId.OfAddress(AddressOf(connection));
+        IDisposable? clientPermit = _clients.TakeConnection(client);
         using ConnectionPermits permits = new(
             clientPermit is null ? null : Limiter.TryAcquire(connection, AddressOf(connection)),
             clientPermit,
@@ -176,7 +175,8 @@ internal sealed class ClientConnections
             using PendingConnection opening = new(connection);
             try
             {
-                if (_node.ClientCertificates is null)
+                ClientPipeWriter.Attach(connection, OpenMemory(connection, client), _node.Clients);
+                if (!HasTls)
                 {
                     await Http2Detection.DetectAsync(connection, KeepAliveTimeout, Supervisor.Time);
                 }
@@ -186,6 +186,26 @@ internal sealed class ClientConnections
             catch (Exception exception) when (exception is IOException or SocketException)
             {
                 // The client has disconnected.
+            }
+        }
+    }
+
+    /// <summary>Charges a connection's flat price until it is closed.</summary>
+    private ConnectionMemory OpenMemory(ConnectionContext connection, ClientId client)
+    {
+        // The abort runs on the thread pool, because whoever evicts holds locks.
+        ConnectionMemory memory = new(_node.Budget, client, () => Supervisor.Post(Job.Connection, Abort));
+        connection.Features.Set(memory);
+        memory.Open(MemoryShares.ConnectionPrice(HasTls));
+        connection.ConnectionClosed.UnsafeRegister(static state => ((ConnectionMemory)state!).Close(), memory);
+        return memory;
+
+        void Abort()
+        {
+            connection.Abort();
+            if (_evictions.TryPass(Environment.TickCount64, out int suppressed))
+            {
+                ClientLog.Evicted(_log, connection.RemoteEndPoint, suppressed);
             }
         }
     }
@@ -212,15 +232,11 @@ internal sealed class ClientConnections
             return next(connection);
         }
 
-        return CoalescingWriter.ServeAsync(connection, coalescing =>
-        {
-            Http2FrameCountingReader.Attach(coalescing, MaxStreams, _pacer, _log);
-
-            // Kestrel keeps ended streams for a few seconds. Release their memory charge after that time.
-            RetainedStreams retained = connection.Features.GetRequiredFeature<RetainedStreams>();
-            OnHeartbeat(connection, () => retained.Expire(Environment.TickCount64));
-            return next(coalescing);
-        });
+        int maxStreams = _node.Budget.Shares.MaxStreams;
+        connection.Features.Set(new LongRunningRequestLimiter(maxStreams));
+        Http2FrameCountingReader.Attach(connection, maxStreams, _heap, _log);
+        MeteredMemoryPool buffers = MeteredMemoryPool.Attach(connection);
+        return CoalescingWriter.ServeAsync(connection, () => buffers.UnsentResponses, next);
     }
 
     /// <summary>

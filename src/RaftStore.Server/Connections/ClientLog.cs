@@ -30,8 +30,8 @@ internal static partial class ClientLog
     [LoggerMessage(
         1103,
         LogLevel.Warning,
-        "Closed the connection from {Client}, and {Others} more since the last such line: its open requests and unread responses held memory that is needed. "
-            + "Make that client send fewer requests at once, or raise --max-memory"
+        "Closed the connection from {Client}, and {Others} more since the last such line: it held memory that is needed. "
+            + "Make that client open fewer connections, watches and requests at once, or raise --max-memory"
     )]
     public static partial void Evicted(ILogger logger, EndPoint? client, long others);
 }

@@ -1,5 +1,4 @@
 using Microsoft.AspNetCore.Connections;
-using Microsoft.AspNetCore.Http.Features;
 
 namespace RaftStore.Server.Connections;
 
@@ -12,7 +11,8 @@ namespace RaftStore.Server.Connections;
 /// Kestrel makes one call at a time, and none during a flush. So the transport has one writer: the drain while bytes
 /// are queued, and otherwise Kestrel.
 /// </remarks>
-internal sealed class CoalescingWriter(IDuplexPipe transport, ConnectionMemory memory) : PipeWriter, IDuplexPipe
+/// <param name="unsentResponses">Counts the responses that are ready, including the one being written.</param>
+internal sealed class CoalescingWriter(IDuplexPipe transport, Func<int> unsentResponses) : PipeWriter, IDuplexPipe
 {
     /// <summary>Kestrel waits while the pipe holds this much, which fills a TLS record.</summary>
     private const int MaxQueuedBytes = 16 << 10;
@@ -44,12 +44,13 @@ internal sealed class CoalescingWriter(IDuplexPipe transport, ConnectionMemory m
     private PipeWriter Target => _target ??= ChooseTarget();
 
     /// <summary>Serves a connection through a new writer. Completes when its last bytes have been passed on.</summary>
-    public static async Task ServeAsync(ConnectionContext connection, ConnectionDelegate next)
+    public static async Task ServeAsync(
+        ConnectionContext connection,
+        Func<int> unsentResponses,
+        ConnectionDelegate next
+    )
     {
-        CoalescingWriter writer = new(
-            connection.Transport,
-            connection.Features.GetRequiredFeature<ClientPipeWriter>().Memory
-        );
+        CoalescingWriter writer = new(connection.Transport, unsentResponses);
         connection.Transport = writer;
         try
         {
@@ -102,8 +103,8 @@ internal sealed class CoalescingWriter(IDuplexPipe transport, ConnectionMemory m
 
     private PipeWriter ChooseTarget()
     {
-        // The count includes the response that Kestrel is writing. A direct write must not overtake queued bytes.
-        if (memory.UnsentResponses <= 1 && Volatile.Read(ref _queuedBytes) == 0)
+        // A direct write must not overtake queued bytes.
+        if (unsentResponses() <= 1 && Volatile.Read(ref _queuedBytes) == 0)
         {
             return _direct;
         }
@@ -125,10 +126,7 @@ internal sealed class CoalescingWriter(IDuplexPipe transport, ConnectionMemory m
             _direct.Write(segment.Span);
         }
 
-        ValueTask<FlushResult> flushing = _direct.FlushAsync();
-        return flushing.IsCompleted
-            ? flushing
-            : memory.HoldUntilFlushedAsync(flushing, Math.Max(bytes.Length, MaxQueuedBytes));
+        return _direct.FlushAsync();
     }
 
     private async Task DrainAsync(PipeReader queued)

@@ -2,29 +2,23 @@ using System.Runtime.CompilerServices;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http.Features;
 using RaftStore.Cluster.Limits;
+using RaftStore.Cluster.Overload;
 
 namespace RaftStore.Server.Connections;
 
 /// <summary>
 /// Counts the frames of an HTTP/2 connection, and closes the connection if they exceed the
-/// <see cref="Http2FrameRateLimiter"/>.
+/// <see cref="Http2FrameRateLimiter"/>. It also reports new streams to the <see cref="HeapGuard"/>.
 /// </summary>
 /// <remarks>
-/// Frames are counted before Kestrel gets them, because Kestrel 10.0.12 starts their handlers before it calls
-/// <c>AdvanceTo</c>. It copies at most a few kilobytes of each read, and never waits for a frame to be complete.
-/// <para>
-/// This reader also paces new streams, because Kestrel allocates them before they can be refused. A read that opens
-/// more than a few streams is a burst. Kestrel gets only a part of it, and the rest once those streams have had their
-/// turn. The <see cref="NewStreamPacer"/> decides how large a part is.
-/// </para>
+/// This wrapper is for the case of a flood of frames without a request, such as pings, for which Kestrel has no limit.
 /// </remarks>
+/// <param name="heap">Null if the node shares its heap with a host application.</param>
 internal sealed class Http2FrameCountingReader(
     ConnectionContext connection,
     IDuplexPipe transport,
-    ClientPipeWriter output,
     Http2FrameRateLimiter budget,
-    RetainedStreams retained,
-    NewStreamPacer pacer,
+    HeapGuard? heap,
     ILogger log
 ) : PipeReader, IDuplexPipe
 {
@@ -35,6 +29,9 @@ internal sealed class Http2FrameCountingReader(
 
     private static readonly LogThrottle Floods = new(intervalMs: 10_000);
 
+    private readonly ClientPipeWriter _output = connection.Features.GetRequiredFeature<ClientPipeWriter>();
+    private readonly ConnectionMemory _memory = connection.Features.GetRequiredFeature<ConnectionMemory>();
+
     /// <summary>The bytes that Kestrel got from the last read.</summary>
     private ReadOnlySequence<byte> _read;
 
@@ -42,9 +39,6 @@ internal sealed class Http2FrameCountingReader(
     private long _countedBytes;
 
     private bool _isOverBudget;
-
-    /// <summary>True while this connection counts as a burst in the <see cref="NewStreamPacer"/>.</summary>
-    private bool _isInBurst;
 
     /// <inheritdoc/>
     public PipeReader Input => this;
@@ -54,24 +48,11 @@ internal sealed class Http2FrameCountingReader(
 
     /// <summary>Inserts a frame-counting reader between an HTTP/2 connection and Kestrel.</summary>
     /// <param name="maxStreams">How many streams the connection may have open.</param>
-    public static void Attach(ConnectionContext connection, int maxStreams, NewStreamPacer pacer, ILogger log)
+    public static void Attach(ConnectionContext connection, int maxStreams, HeapGuard? heap, ILogger log)
     {
-        ClientPipeWriter output = connection.Features.GetRequiredFeature<ClientPipeWriter>();
-        RetainedStreams retained = new(output.Memory);
-        Http2FrameRateLimiter budget = new(maxStreams, retained);
-        connection.Transport = new Http2FrameCountingReader(
-            connection,
-            connection.Transport,
-            output,
-            budget,
-            retained,
-            pacer,
-            log
-        );
-        MeteredMemoryPool.Attach(connection);
+        Http2FrameRateLimiter budget = new(maxStreams);
+        connection.Transport = new Http2FrameCountingReader(connection, connection.Transport, budget, heap, log);
         connection.Features.Set(budget);
-        connection.Features.Set(retained);
-        connection.Features.Set(new LongRunningRequestLimiter(maxStreams));
     }
 
     /// <inheritdoc/>
@@ -83,30 +64,25 @@ internal sealed class Http2FrameCountingReader(
             await CloseIfFloodAsync(cancellationToken);
         }
 
-        ValueTask<ReadResult> reading = transport.Input.ReadAsync(cancellationToken);
-        if (
-            _countedBytes == 0
-            && budget.HasNewStreams
-            && (reading.IsCompleted || retained.NewCount > NewStreamPacer.MinStreams)
-        )
-        {
-            // Let the streams from the last read run first: go to the end of the thread pool's common queue. A stream
-            // that still has no handler then was probably rejected by Kestrel, which keeps it in memory for a while.
-            await Task.Yield();
-            retained.ChargeRejected(Environment.TickCount64);
-        }
-
+        ReadResult read = await transport.Input.ReadAsync(cancellationToken);
         if (_countedBytes == 0)
         {
-            EndBurst();
+            _countedBytes = budget.Take(read.Buffer, _output.SentBytes, Environment.TickCount64);
+            _isOverBudget = budget.IsFlood;
+            if (heap is not null && budget.NewStreams > 0)
+            {
+                await heap.AdmitAsync(_memory, budget.NewStreams);
+            }
         }
 
-        ReadResult result = await reading;
-        return Count(result);
+        // Kestrel gets only what is counted. An evicted connection opens no more streams while it waits for its end.
+        _read = read.Buffer.Slice(0, _memory.IsEvicted ? 0 : _countedBytes);
+        bool isLast = read.IsCompleted && _countedBytes == read.Buffer.Length;
+        return new ReadResult(_read, read.IsCanceled, isLast || _memory.IsEvicted);
     }
 
     /// <inheritdoc/>
-    /// <remarks>A read may have to wait for its turn, which only <see cref="ReadAsync"/> can do.</remarks>
+    /// <remarks>A read may have to wait, which only <see cref="ReadAsync"/> can do.</remarks>
     public override bool TryRead(out ReadResult result)
     {
         result = default;
@@ -128,58 +104,10 @@ internal sealed class Http2FrameCountingReader(
     public override void CancelPendingRead() => transport.Input.CancelPendingRead();
 
     /// <inheritdoc/>
-    public override void Complete(Exception? exception = null)
-    {
-        EndBurst();
-        transport.Input.Complete(exception);
-    }
+    public override void Complete(Exception? exception = null) => transport.Input.Complete(exception);
 
     /// <inheritdoc/>
-    public override ValueTask CompleteAsync(Exception? exception = null)
-    {
-        EndBurst();
-        return transport.Input.CompleteAsync(exception);
-    }
-
-    /// <summary>
-    /// Shortens a read to the bytes that are counted. Once those are consumed, it counts the next ones.
-    /// </summary>
-    private ReadResult Count(ReadResult read)
-    {
-        if (_countedBytes == 0)
-        {
-            _countedBytes = Pace(read.Buffer);
-            _isOverBudget = !budget.TryTake(
-                read.Buffer.Slice(0, _countedBytes),
-                output.SentBytes,
-                Environment.TickCount64
-            );
-        }
-
-        _read = read.Buffer.Slice(0, _countedBytes);
-        return new ReadResult(_read, read.IsCanceled, read.IsCompleted && _countedBytes == read.Buffer.Length);
-    }
-
-    /// <returns>The length of the bytes without the streams that must not begin yet.</returns>
-    private long Pace(in ReadOnlySequence<byte> bytes)
-    {
-        if (budget.LengthOfStreams(bytes, NewStreamPacer.MinStreams) == bytes.Length)
-        {
-            return bytes.Length;
-        }
-
-        _isInBurst = true;
-        return budget.LengthOfStreams(bytes, pacer.BeginBurst());
-    }
-
-    private void EndBurst()
-    {
-        if (_isInBurst)
-        {
-            _isInBurst = false;
-            pacer.EndBurst();
-        }
-    }
+    public override ValueTask CompleteAsync(Exception? exception = null) => transport.Input.CompleteAsync(exception);
 
     /// <summary>
     /// Pauses reading, then closes the connection if it still exceeds the frame rate limit. While reading is paused,

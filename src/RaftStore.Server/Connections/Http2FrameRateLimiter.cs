@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using RaftStore.Cluster.Overload;
 
 namespace RaftStore.Server.Connections;
 
@@ -20,8 +21,7 @@ namespace RaftStore.Server.Connections;
 /// </code>
 /// </remarks>
 /// <param name="maxStreams">How many streams the connection may have open.</param>
-/// <param name="retained">Is told of the streams that the client opens and ends.</param>
-internal sealed class Http2FrameRateLimiter(int maxStreams, RetainedStreams? retained = null)
+internal sealed class Http2FrameRateLimiter(int maxStreams)
 {
     /// <summary>
     /// How many unnecessary frames, such as empty DATA frames, a client may send per second. Ordinary clients send only
@@ -98,8 +98,8 @@ internal sealed class Http2FrameRateLimiter(int maxStreams, RetainedStreams? ret
             ? _waste > WastePerSecond
             : _waste + _rapidResets > WastePerSecond || _unservedStreams > maxStreams + WastePerSecond;
 
-    /// <summary>True if the last bytes have opened a stream.</summary>
-    public bool HasNewStreams => _lastStream > _lastStreamBeforeRead;
+    /// <summary>How many streams the last bytes have opened.</summary>
+    public int NewStreams { get; private set; }
 
     /// <summary>The stream id in the current header, without the reserved top bit.</summary>
     private int Stream => BinaryPrimitives.ReadInt32BigEndian(_header.AsSpan(StreamOffset)) & int.MaxValue;
@@ -123,8 +123,10 @@ internal sealed class Http2FrameRateLimiter(int maxStreams, RetainedStreams? ret
     /// <param name="read">Bytes that arrived together.</param>
     /// <param name="sentBytes">How many bytes the server has sent so far.</param>
     /// <param name="nowMs">A monotonic time.</param>
-    /// <returns>False if the client is flooding the connection.</returns>
-    public bool TryTake(in ReadOnlySequence<byte> read, long sentBytes, long nowMs)
+    /// <returns>
+    /// How many bytes were counted. Counting stops after <see cref="HeapGuard.StreamsPerCheck"/> new streams.
+    /// </returns>
+    public long Take(in ReadOnlySequence<byte> read, long sentBytes, long nowMs)
     {
         if (nowMs / 1000 != _second)
         {
@@ -137,53 +139,16 @@ internal sealed class Http2FrameRateLimiter(int maxStreams, RetainedStreams? ret
         _unservedStreams -= Interlocked.Exchange(ref _requests, 0);
         _lastStreamBeforeRead = _lastStream;
         _readHasPing = false;
+        NewStreams = 0;
         SequenceReader<byte> reader = new(read);
-        while (TryReadHeader(ref reader))
+        while (NewStreams < HeapGuard.StreamsPerCheck && TryReadHeader(ref reader))
         {
             _skipBytes = PayloadBytesOf(_header);
-
-            // TrackStream must run before IsWaste, which advances _lastStream.
-            TrackStream(nowMs);
             _waste += IsWaste(lengthBytes: _skipBytes, sentBytes) ? 1 : 0;
             _waste += (FrameType)_header[TypeOffset] == FrameType.Settings ? (int)_skipBytes / MaxSettingsBytes : 0;
         }
 
-        return !IsFlood;
-    }
-
-    /// <summary>Looks ahead in the bytes that <see cref="TryTake"/> will get next.</summary>
-    /// <param name="streams">At least 1.</param>
-    /// <returns>The length of the longest prefix that opens at most this many streams.</returns>
-    public long LengthOfStreams(in ReadOnlySequence<byte> read, int streams)
-    {
-        // Work on a copy of the parser's state, because TryTake will read the same bytes again.
-        SequenceReader<byte> reader = new(read);
-        Span<byte> header = stackalloc byte[HeaderBytes];
-        _header.CopyTo(header);
-        int knownBytes = _headerBytes;
-        long skipBytes = _skipBytes;
-        while (skipBytes < reader.Remaining)
-        {
-            reader.Advance(skipBytes);
-            if (!reader.TryCopyTo(header[knownBytes..]))
-            {
-                break;
-            }
-
-            if ((FrameType)header[TypeOffset] == FrameType.Headers)
-            {
-                streams--;
-                if (streams < 0)
-                {
-                    return reader.Consumed;
-                }
-            }
-
-            skipBytes = HeaderBytes - knownBytes + PayloadBytesOf(header);
-            knownBytes = 0;
-        }
-
-        return read.Length;
+        return reader.Consumed;
     }
 
     /// <summary>The first 24 bits of a header.</summary>
@@ -206,25 +171,6 @@ internal sealed class Http2FrameRateLimiter(int maxStreams, RetainedStreams? ret
         return false;
     }
 
-    private void TrackStream(long nowMs)
-    {
-        FrameType type = (FrameType)_header[TypeOffset];
-        if (type == FrameType.Headers && Stream > _lastStream)
-        {
-            retained?.Open(Stream);
-        }
-
-        if (type is FrameType.Data or FrameType.Headers && (_header[FlagsOffset] & EndStreamFlag) != 0)
-        {
-            retained?.EndBody(Stream, nowMs);
-        }
-
-        if (type == FrameType.Reset)
-        {
-            retained?.Remove(Stream);
-        }
-    }
-
     /// <summary>Counts the current frame, and returns true if it is unnecessary.</summary>
     private bool IsWaste(long lengthBytes, long sentBytes)
     {
@@ -239,6 +185,7 @@ internal sealed class Http2FrameRateLimiter(int maxStreams, RetainedStreams? ret
                 _lastStream = stream;
                 _replies -= RepliesPerStream;
                 _unservedStreams++;
+                NewStreams++;
                 return false;
             case FrameType.Ping when !_readHasPing:
                 // Allow one PING frame per read from the socket. A gRPC client sends thousands of pings a second to

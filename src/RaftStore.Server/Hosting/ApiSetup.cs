@@ -11,6 +11,7 @@ using RaftStore.Server.Api.Http.Transactions;
 using RaftStore.Server.Api.Http.Watches;
 using RaftStore.Server.Checks;
 using RaftStore.Server.Middleware;
+using RaftStore.Server.Overload;
 using RaftStore.Server.Requests;
 using RaftStore.Server.Responses;
 using RaftStore.Server.Telemetry;
@@ -47,7 +48,7 @@ internal static class ApiSetup
             .AddSingleton<RequestValidator>()
             .AddSingleton<NodeStateGuard>()
             .AddSingleton<AccessControl>();
-        services.AddSingleton<BodyReader>().AddSingleton<CommonHeaders>().AddSingleton<RequestAuthenticator>();
+        services.AddSingleton<CommonHeaders>().AddSingleton<RequestAuthenticator>();
         services.AddSingleton<RequestTelemetry>().AddSingleton<InternalErrorReporter>();
         EtcdEndpoints.AddServices(services);
     }

@@ -1,11 +1,11 @@
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using RaftStore.Cluster.Hosting;
+using RaftStore.Cluster.Overload;
 using RaftStore.Server.Connections;
 using RaftStore.Services.Accounts;
 using RaftStore.Services.Audit;
 using RaftStore.Services.Backup;
-using RaftStore.Services.Fairness;
 using RaftStore.Services.Health;
 using RaftStore.Services.History;
 using RaftStore.Services.Inspection;
@@ -15,6 +15,7 @@ using RaftStore.Services.Limits;
 using RaftStore.Services.Locks;
 using RaftStore.Services.Members;
 using RaftStore.Services.Memory;
+using RaftStore.Services.Overload;
 using RaftStore.Services.Watches;
 
 namespace RaftStore.Server.Hosting;
@@ -62,7 +63,7 @@ internal static class ServerApp
         {
             sockets.CreateBoundListenSocket = ClientSocketOptions.Listen;
             sockets.Backlog = ClientSocketOptions.Backlog;
-            sockets.MaxReadBufferSize = host.Budget.ReadAheadBytes;
+            sockets.MaxReadBufferSize = host.Budget.Shares.ReadAhead;
 
             // Requests run on the thread that completes the socket operation. Inline scheduling is safe in any host,
             // because no handler blocks.
@@ -156,10 +157,10 @@ internal static class ServerApp
         kestrel.ConfigureEndpointDefaults(connections.Configure);
         KestrelServerLimits limits = kestrel.Limits;
         limits.MaxConcurrentUpgradedConnections = 0;
-        limits.Http2.MaxStreamsPerConnection = connections.MaxStreams;
-        limits.Http2.InitialConnectionWindowSize = kestrel
-            .ApplicationServices.GetRequiredService<NodeHost>()
-            .Budget.ReceiveWindowBytes;
+        MemoryShares shares = kestrel.ApplicationServices.GetRequiredService<MemoryBudget>().Shares;
+        limits.Http2.MaxStreamsPerConnection = shares.MaxStreams;
+        limits.Http2.InitialConnectionWindowSize = shares.ReceiveWindow;
+
         // One stream may use three quarters of the connection's window, which leaves room for the others.
         limits.Http2.InitialStreamWindowSize = limits.Http2.InitialConnectionWindowSize / 4 * 3;
         limits.MaxRequestBodySize = Kv.HardLimits.MaxValueBytes;

@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using System.Net.Sockets;
 using Microsoft.AspNetCore.Connections;
-using RaftStore.Cluster.Limits;
+using RaftStore.Cluster.Overload;
 using RaftStore.Kv;
 using RaftStore.Server.Checks;
 using RaftStore.Server.Connections;
@@ -18,6 +18,7 @@ namespace RaftStore.Server.Middleware;
 /// writes any error response, and records the request in the metrics, the trace and the audit log. Thread-safe.
 /// </summary>
 internal sealed class RequestScope(
+    MemoryBudget budget,
     RequestValidator validator,
     NodeStateGuard nodeState,
     AccessControl access,
@@ -34,6 +35,10 @@ internal sealed class RequestScope(
     {
         long started = Stopwatch.GetTimestamp();
         using ConnectionLimiter.BusyConnectionScope usage = new(context);
+
+        // A request to --metrics-listen, or from a host without sockets, counts as a connection of its own.
+        request.Memory = context.Features.Get<ConnectionMemory>()
+            ?? new ConnectionMemory(budget, ClientId.OfAddress(context.Connection.RemoteIpAddress));
         using StreamMemory stream = new(context, request);
         using Activity? activity = telemetry.Begin(context, request);
         try
@@ -71,7 +76,7 @@ internal sealed class RequestScope(
             when (exception is ConnectionResetException or OperationCanceledException or SocketException)
         {
             // The client has disconnected.
-            request.Audit?.End(AuditEntry.Cancelled, IsCutOff(context));
+            request.Audit?.End(AuditEntry.Cancelled, request.Memory.IsEvicted);
             context.Abort();
         }
         catch (Exception exception)
@@ -88,7 +93,7 @@ internal sealed class RequestScope(
         }
         finally
         {
-            request.Audit?.End(OutcomeOf(context, request), IsCutOff(context));
+            request.Audit?.End(OutcomeOf(context, request), request.Memory.IsEvicted);
             telemetry.End(context, request, Stopwatch.GetElapsedTime(started), activity);
         }
     }
@@ -103,9 +108,6 @@ internal sealed class RequestScope(
         int status = context.Response.StatusCode;
         return status >= StatusCodes.Status400BadRequest ? status.ToString(CultureInfo.InvariantCulture) : "ok";
     }
-
-    private static bool IsCutOff(HttpContext context) =>
-        context.Features.Get<ClientPipeWriter>() is { IsEvicted: true };
 
     /// <summary>
     /// True if the response needs a last flush. Kestrel does not send bytes that a handler wrote after its last flush.

@@ -1,100 +1,117 @@
 using System.Diagnostics.CodeAnalysis;
-using RaftStore.Cluster.Limits;
+using RaftStore.Cluster.Overload;
+using RaftStore.Server.Requests;
 
 namespace RaftStore.Server.Overload;
 
 /// <summary>
 /// The memory of one long request of either API. It is charged to the request's connection until the request ends.
 /// </summary>
-[SuppressMessage(
-    "Design",
-    "CA1001",
-    Justification = "The token source has no timer, and an eviction may still cancel it after the request has ended."
-)]
-internal sealed class RequestMemory(MemoryLimiter requests, HttpContext context) : IEvictable
+/// <remarks>
+/// It also ends a body that stalls. That is for the case of a client that sends a value without its last bytes:
+/// Kestrel's minimum data rate is an average from the start, and would let it hold a megabyte for 15 minutes.
+/// </remarks>
+internal sealed class RequestMemory : IDisposable
 {
     public static readonly Problem NoMemory = new(
         ProblemType.Overloaded,
         "This node's memory budget for requests is in use (--max-memory). Try again."
     );
 
-    private static readonly Problem TooSlow = new(
-        ProblemType.Overloaded,
-        "This request arrived too slowly while others needed the node's memory (--max-memory). Try again."
-    );
+    /// <summary>A body makes progress in steps of this size, so that a trickle cannot keep its memory.</summary>
+    private const int StepBytes = 4 << 10;
+
+    /// <summary>A body has stalled after this many checks without progress, which take 5 s.</summary>
+    private const int MaxSilentChecks = 25;
+
+    /// <summary>The same, if the client's other requests wait for memory. They cannot wait long.</summary>
+    private const int MaxSilentChecksIfWanted = 2;
+
+    private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(200);
 
     /// <summary>
-    /// How long a request waits for memory. That is long enough to evict stalled requests. A longer wait would hold up
-    /// the other streams of an HTTP/2 connection, which share one flow-control window.
+    /// How long a request waits for memory. A longer wait would hold up the other streams of an HTTP/2 connection,
+    /// which share one flow-control window.
     /// </summary>
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(1);
 
-    private readonly CancellationTokenSource _aborted = new();
-    private MemoryLimiter.Permit? _permit;
+    private static readonly Problem TimedOut = new(
+        ProblemType.RequestTimeout,
+        $"The body stopped arriving: less than {StepBytes} bytes came in 5 s."
+    );
 
-    /// <inheritdoc/>
-    public long SentBytes { get; set; }
+    private readonly HttpContext _context;
+    private readonly ConnectionMemory _connection;
+    private readonly MemoryPermit _permit;
 
-    /// <inheritdoc/>
-    public bool WaitsForClient { get; set; }
+    [SuppressMessage("Usage", "CA2213", Justification = "It has no timer, and a last check may still cancel it.")]
+    private readonly CancellationTokenSource _stalled = new();
 
-    /// <summary>The error to respond with if the request was aborted; otherwise null.</summary>
-    public Problem? AbortReason { get; private set; }
+    private ITimer? _checker;
+    private long _nextStepBytes;
+    private int _silentChecks;
+    private volatile bool _isReading;
 
-    /// <summary>Cancelled once there is an <see cref="AbortReason"/>. Pass it to every read of the body.</summary>
-    public CancellationToken Aborted => _aborted.Token;
+    public RequestMemory(HttpContext context)
+    {
+        _context = context;
+        _connection = ApiRequest.Of(context).Memory;
+        _permit = _connection.NewPermit(MemoryUse.Request);
+        context.Response.RegisterForDispose(this);
+    }
 
-    /// <summary>Raises the request's memory to the given size, if there is capacity now.</summary>
-    public bool TryHold(long bytes) =>
-        _permit?.TryGrowTo(bytes) ?? Keep(requests.TryAcquire(ResponseMemoryLimiter.OwnerOf(context), bytes, this));
+    /// <summary>The error to respond with if the body has stalled; otherwise null.</summary>
+    public Problem? Stall { get; private set; }
+
+    /// <summary>Raises the request's memory to the given size, if there is room now.</summary>
+    public bool TryHold(long bytes) => _permit.TryGrowTo(bytes, mayEvict: true);
 
     /// <summary>
     /// Raises the request's memory to the given size. Only a request without memory waits, so that requests never wait
     /// for each other.
     /// </summary>
-    public async ValueTask<bool> HoldAsync(long bytes) =>
-        bytes <= requests.MaxPermitBytes
-        && (
-            _permit?.TryGrowTo(bytes)
-            ?? Keep(
-                await requests.AcquireAsync(
-                    ResponseMemoryLimiter.OwnerOf(context),
-                    bytes,
-                    this,
-                    MaxWait,
-                    context.RequestAborted
-                )
-            )
-        );
+    public ValueTask<bool> HoldAsync(long bytes) =>
+        _permit.Bytes > 0 ? new(TryHold(bytes)) : _permit.GrowToAsync(bytes, MaxWait, _context.RequestAborted);
 
-    /// <summary>Releases the memory before the request ends.</summary>
-    public void Release() => _permit?.ShrinkTo(0);
-
-    /// <inheritdoc/>
-    public void Evict() => Abort(TooSlow);
-
-    /// <summary>Ends the wait for the rest of the body. Does nothing if the body has arrived.</summary>
-    /// <remarks>
-    /// Timers call this, so it must not touch the request. Kestrel's reader throws once its client has left, and later
-    /// serves another.
-    /// </remarks>
-    public void Abort(Problem reason)
+    /// <summary>Begins a wait for more of the body. Call <see cref="EndRead"/> afterwards.</summary>
+    /// <param name="arrivedBytes">The length of the body so far.</param>
+    /// <returns>The token for the read. It is cancelled once there is a <see cref="Stall"/>.</returns>
+    public CancellationToken BeginRead(long arrivedBytes)
     {
-        if (WaitsForClient)
+        if (arrivedBytes >= _nextStepBytes)
         {
-            AbortReason = reason;
-            _aborted.Cancel();
+            _nextStepBytes = arrivedBytes + StepBytes;
+            Volatile.Write(ref _silentChecks, 0);
         }
+
+        _isReading = true;
+        _checker ??= _connection.Supervisor.StartTimer(Job.Request, Check, CheckInterval, CheckInterval);
+        return _stalled.Token;
     }
 
-    private bool Keep(MemoryLimiter.Permit? permit)
-    {
-        _permit = permit;
-        if (permit is not null)
-        {
-            context.Response.RegisterForDispose(permit);
-        }
+    public void EndRead() => _isReading = false;
 
-        return permit is not null;
+    /// <summary>Releases the memory. A stream may use this object again for its next message.</summary>
+    public void Dispose()
+    {
+        _checker?.Dispose();
+        _checker = null;
+        _nextStepBytes = 0;
+        _permit.Dispose();
+    }
+
+    /// <summary>
+    /// Runs on a timer, so it must not touch the request. Kestrel's reader throws once its client has left, and later
+    /// serves another.
+    /// </summary>
+    private void Check()
+    {
+        int silentChecks = _isReading ? Interlocked.Increment(ref _silentChecks) : 0;
+        bool isTimedOut = silentChecks >= MaxSilentChecks;
+        if (isTimedOut || (silentChecks >= MaxSilentChecksIfWanted && _connection.IsClientWaiting))
+        {
+            Stall = isTimedOut ? TimedOut : NoMemory;
+            _stalled.Cancel();
+        }
     }
 }

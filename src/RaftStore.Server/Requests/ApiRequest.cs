@@ -1,7 +1,8 @@
 using Microsoft.AspNetCore.Http.Features;
+using RaftStore.Cluster.Overload;
 using RaftStore.Kv;
 using RaftStore.Services.Audit;
-using RaftStore.Services.Fairness;
+using RaftStore.Services.Overload;
 
 namespace RaftStore.Server.Requests;
 
@@ -24,6 +25,11 @@ internal sealed record ApiRequest(RequestTarget Target, EndpointPolicy Policy)
 
     /// <summary>The 405 error, if the path has endpoints only for other methods.</summary>
     public Problem? WrongMethod { get; init; }
+
+    /// <summary>
+    /// The connection that pays for the request's memory. <see cref="Middleware.RequestScope"/> sets it first of all.
+    /// </summary>
+    public ConnectionMemory Memory { get; set; } = null!;
 
     /// <summary>Who sent the request.</summary>
     public Caller Caller { get; set; }
@@ -51,7 +57,13 @@ internal sealed record ApiRequest(RequestTarget Target, EndpointPolicy Policy)
     public Problem? Problem { get; set; }
 
     /// <summary>The context for calls to the services.</summary>
-    public ServiceCallContext Call => new(Caller, Permission) { Guard = Guard, Audit = Audit };
+    public ServiceCallContext Call =>
+        new(Caller, Permission)
+        {
+            Guard = Guard,
+            Audit = Audit,
+            Memory = Memory,
+        };
 
     /// <summary>
     /// True if the request may come from an unauthenticated client. An unauthenticated request must be small, so that
@@ -66,6 +78,7 @@ internal sealed record ApiRequest(RequestTarget Target, EndpointPolicy Policy)
     public void Identify(in Caller caller, Authorizer authorizer)
     {
         Caller = caller;
+        Memory.NoteClient(caller.Client);
         _authorizer = authorizer;
         _grantedAtStart = authorizer.PermissionsOf(caller);
     }

@@ -1,15 +1,15 @@
 using System.Diagnostics;
 using System.Diagnostics.Metrics;
 using RaftStore.Cluster.Hosting;
+using RaftStore.Cluster.Overload;
 using RaftStore.Kv;
-using RaftStore.Node.Fairness;
 using RaftStore.Node.Membership;
 using RaftStore.Server.Connections;
 using RaftStore.Services.Audit;
 using RaftStore.Services.Backup;
-using RaftStore.Services.Fairness;
 using RaftStore.Services.Health;
 using RaftStore.Services.Memory;
+using RaftStore.Services.Overload;
 
 namespace RaftStore.Server.Telemetry;
 

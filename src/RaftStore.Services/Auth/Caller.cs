@@ -1,5 +1,6 @@
 using System.Net;
 using System.Text.Json;
+using RaftStore.Cluster.Overload;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Issuers;
 
@@ -48,6 +49,9 @@ internal readonly record struct Caller(long Account, string? Name, IPAddress? Fr
 
     /// <summary>True if the caller is authenticated.</summary>
     public bool IsAuthenticated => Account != 0;
+
+    /// <summary>Whose share of the node the caller uses.</summary>
+    public ClientId Client => IsAuthenticated ? new ClientId(Account, Name, Address: null) : ClientId.OfAddress(From);
 
     /// <summary>
     /// The caller's credential. Since the request began, a login may have been extended or evicted, and a JWT may have

@@ -1,3 +1,4 @@
+using RaftStore.Cluster.Overload;
 using RaftStore.Services.Audit;
 
 namespace RaftStore.Services.Auth;
@@ -26,6 +27,9 @@ internal readonly record struct ServiceCallContext(
 
     /// <summary>The audit entry that records which keys the call accesses; null if the call is not audited.</summary>
     public AuditEntry? Audit { get; init; }
+
+    /// <summary>The connection that pays for the call's memory; null if the node itself is calling.</summary>
+    public ConnectionMemory? Memory { get; init; }
 
     /// <summary>True if the call renews a lease. Lease renewals have priority over ordinary requests.</summary>
     public bool IsRenewal { get; init; }

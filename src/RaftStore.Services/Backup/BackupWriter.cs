@@ -553,7 +553,7 @@ internal sealed class BackupWriter(
         double nowMs = host.Time.GetTimestamp() * 1000.0 / host.Time.TimestampFrequency;
         bool isUrgent =
             stopping.IsCompleted
-            || (reader?.FirstChange < Replica.View?.FirstChange && Replica.StoreMemoryBytes > host.Budget.QuotaBytes);
+            || (reader?.FirstChange < Replica.View?.FirstChange && Replica.StoreMemoryBytes > host.Budget.Shares.Quota);
 
         // Pauses add up until they reach a millisecond. Idle time earns at most a millisecond of credit.
         _pausedUntilMs = isUrgent

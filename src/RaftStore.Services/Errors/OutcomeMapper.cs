@@ -171,6 +171,10 @@ internal static class OutcomeMapper
                 ProblemType.LeaseLimit,
                 "You have as many leases as one client may have (setting clientLeasesMax). Locks, sessions and keys with a ttl have one each. End one first."
             ),
+            KvStatus.LeaseFull => new Problem(
+                ProblemType.LeaseLimit,
+                "A lease holds at most as many keys as one request may delete (setting requestCostMax). Use another lease."
+            ),
             KvStatus.LockHeld => LockHeld(OwnerIn(result)),
             KvStatus.FenceFailed => new Problem(
                 ProblemType.FenceFailed,

@@ -140,11 +140,7 @@ internal sealed record ProblemType(string Name, string Title, int Status)
     );
     public static readonly ProblemType Timeout = new("timeout", "The cluster did not respond in time", 504);
     public static readonly ProblemType DiskFull = new("disk-full", "Too few members have disk space", 507);
-    public static readonly ProblemType LeaseLimit = new(
-        "lease-limit",
-        "This client has as many leases as it may have",
-        507
-    );
+    public static readonly ProblemType LeaseLimit = new("lease-limit", "A limit on leases is reached", 507);
     public static readonly ProblemType QuotaReached = new("quota-reached", "The store has reached its quota", 507);
     public static readonly ProblemType PrefixQuotaReached = new(
         "prefix-quota-reached",

@@ -138,10 +138,9 @@ internal sealed class WatchSession : IAsyncDisposable
         _catchingUp = new(host.Supervisor, CatchUpAsync, Fail);
 
         // When a watch starts at a past revision, etcd's clients expect all the past changes in one response.
-        _owner = watches.NewOwner(call.Service.Caller);
+        _owner = watches.NewOwner(call.Service);
         _owner.PieceBytes = MaxHistoryBytes;
         _owner.NeedsLeader = false;
-        _owner.MemoryOwner = call.MemoryOwner;
     }
 
     /// <summary>The open watches, for the simulator's checks. Not thread-safe.</summary>

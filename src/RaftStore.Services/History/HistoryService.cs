@@ -4,8 +4,8 @@ using RaftStore.Kv;
 using RaftStore.Kv.History;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
-using RaftStore.Services.Fairness;
 using RaftStore.Services.Keys;
+using RaftStore.Services.Overload;
 
 namespace RaftStore.Services.History;
 

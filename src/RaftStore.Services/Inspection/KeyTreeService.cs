@@ -1,7 +1,7 @@
 using DotNext.Threading;
 using RaftStore.Kv;
 using RaftStore.Kv.Mvcc;
-using RaftStore.Services.Fairness;
+using RaftStore.Services.Overload;
 
 namespace RaftStore.Services.Inspection;
 

@@ -1,14 +1,13 @@
 using System.Runtime.CompilerServices;
-using RaftStore.Cluster.Limits;
 using RaftStore.Kv;
 using RaftStore.Node;
 using RaftStore.Node.Recovery;
 using RaftStore.Node.Runtime;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
-using RaftStore.Services.Fairness;
 using RaftStore.Services.Inspection;
 using RaftStore.Services.Limits;
+using RaftStore.Services.Overload;
 
 namespace RaftStore.Services.Keys;
 
@@ -39,9 +38,6 @@ internal sealed class KvService(
     /// <summary>The sum of <see cref="KvResult.Cost"/> over the requests of this node's clients.</summary>
     public long TotalCost => Volatile.Read(ref _totalCost);
 
-    /// <summary>The node's memory budget for responses.</summary>
-    public MemoryLimiter Responses => host.Budget.Responses;
-
     /// <summary>The longest value that the cluster accepts, as far as this node knows.</summary>
     public int MaxValueBytes => View?.Limits.MaxValueBytes ?? HardLimits.MaxValueBytes;
 
@@ -70,7 +66,7 @@ internal sealed class KvService(
         {
             // A read that waits for a future revision bypasses fair queuing, because it could use up part of the
             // concurrency limit for a long time.
-            AdmissionTicket admission = awaitsRevision ? default : fairness.Admit(call, cost: 1, bytes: 0);
+            AdmissionTicket admission = awaitsRevision ? default : fairness.Admit(call, cost: 1, isWrite: false);
             if (admission.Queued is not null && !await admission.Queued)
             {
                 return ReadOutcome.Refused(fairness.Explain(admission.Queued));
@@ -425,7 +421,13 @@ internal sealed class KvService(
         long cost = 0;
         try
         {
-            ChangeOutcome outcome = await ProposeAsync(call, unguarded, seats, hasValues, ContinuationThread.ThreadPool);
+            ChangeOutcome outcome = await ProposeAsync(
+                call,
+                unguarded,
+                seats,
+                hasValues,
+                ContinuationThread.ThreadPool
+            );
             cost = outcome.Result.Cost;
             return outcome;
         }
@@ -451,7 +453,7 @@ internal sealed class KvService(
         ContinuationThread resumeOn
     )
     {
-        AdmissionTicket admission = fairness.Admit(call, seats, unguarded.Length);
+        AdmissionTicket admission = fairness.Admit(call, seats, isWrite: true);
         if (admission.Queued is not null)
         {
             // The wait in the queue counts towards the request's timeout.

@@ -2,8 +2,8 @@ using RaftStore.Kv;
 using RaftStore.Node;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
-using RaftStore.Services.Fairness;
 using RaftStore.Services.Keys;
+using RaftStore.Services.Overload;
 
 namespace RaftStore.Services.Leases;
 

@@ -1,4 +1,4 @@
-using RaftStore.Cluster.Limits;
+using RaftStore.Cluster.Overload;
 using RaftStore.Node.Runtime;
 using RaftStore.Services.Watches;
 
@@ -28,6 +28,7 @@ internal sealed class MemoryUsageService(NodeHost host, WatchService watches)
         long historyBytes = replica.View is { UsedBytes: > 0 } view
             ? (long)(usedBytes * Math.Min(1, (double)view.HistoryBytes / view.UsedBytes))
             : 0;
+        long requestBytes = budget.Transfers.ReservedBytes(MemoryUse.Request);
         return new MemoryUsage(
             Environment.WorkingSet,
             budget.TotalBytes,
@@ -36,9 +37,9 @@ internal sealed class MemoryUsageService(NodeHost host, WatchService watches)
                 ("history", historyBytes),
                 ("reclaimable", reclaimableBytes),
                 ("log", replica.Status.LogMemoryBytes),
-                ("requests", budget.Requests.UsedBytes),
-                ("responses", budget.Responses.UsedBytes + budget.SendBuffers.UsedBytes),
-                ("watches", budget.Streams.UsedBytes + budget.Watches.UsedBytes + watches.BacklogBytes),
+                ("requests", requestBytes),
+                ("responses", Math.Max(0, budget.Transfers.UsedBytes - requestBytes)),
+                ("watches", budget.Resident.ReservedBytes(MemoryUse.Watch) + watches.BacklogBytes),
             ]
         );
     }

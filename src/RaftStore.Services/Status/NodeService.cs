@@ -1,5 +1,5 @@
 using RaftStore.Cluster.Faults;
-using RaftStore.Cluster.Limits;
+using RaftStore.Cluster.Overload;
 using RaftStore.Cluster.Tls;
 using RaftStore.Cluster.Transport;
 using RaftStore.Node;

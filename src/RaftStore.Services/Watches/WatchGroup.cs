@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using RaftStore.Cluster.Overload;
 using RaftStore.Node.Watches;
 
 namespace RaftStore.Services.Watches;
@@ -14,7 +15,7 @@ namespace RaftStore.Services.Watches;
 /// <param name="client">The account or address that opened the first watch.</param>
 /// <param name="after">The revision after which the group starts to collect messages.</param>
 /// <param name="backlog">Counts the messages that the group keeps.</param>
-internal sealed class WatchGroup(WatchQuery query, object client, long after, WatchBacklog backlog)
+internal sealed class WatchGroup(WatchQuery query, ClientId client, long after, WatchBacklog backlog)
 {
     /// <summary>About how many bytes of messages a watch reads at a time.</summary>
     private const long ReadBytes = 1 << 20;
@@ -38,7 +39,7 @@ internal sealed class WatchGroup(WatchQuery query, object client, long after, Wa
     public WatchQuery Query => query;
 
     /// <summary>The client that is responsible for the group's cost.</summary>
-    public object Client => client;
+    public ClientId Client => client;
 
     /// <summary>The number of watches in the group.</summary>
     public int Members { get; private set; }

@@ -1,3 +1,4 @@
+using RaftStore.Cluster.Overload;
 using RaftStore.Node;
 using RaftStore.Node.Runtime;
 using RaftStore.Node.Watches;
@@ -106,7 +107,7 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
     /// The limit on the total size of unread messages. Without a backlog, a burst of large values would force a watch
     /// to read from history, which may already be compacted.
     /// </summary>
-    private readonly long _maxBacklogBytes = host.Budget.WatchBacklogBytes;
+    private readonly long _maxBacklogBytes = host.Budget.Shares.WatchBacklog;
 
     /// <summary>
     /// The size of the largest revision since the backlog was last within its limit. The backlog may exceed its limit
@@ -183,7 +184,7 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
     /// <param name="view">The node's latest state.</param>
     /// <param name="client">The account or address that opens the watch.</param>
     /// <returns>The watch's group. The group receives every matching change after the current revision.</returns>
-    public WatchGroup Join(WatchQuery query, KvView view, object client)
+    public WatchGroup Join(WatchQuery query, KvView view, ClientId client)
     {
         lock (_gate)
         {
@@ -450,7 +451,7 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
             }
         }
 
-        if (_openBytes > host.Budget.Responses.MaxPermitBytes)
+        if (_openBytes > host.Budget.Transfers.MaxPermitBytes)
         {
             DropLargestMessages();
         }
@@ -462,7 +463,7 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
     /// </summary>
     private void DeferOverlappingGroups()
     {
-        HashSet<object> greedy =
+        HashSet<ClientId> greedy =
         [
             .. _found
                 .CountBy(group => group.Client)
@@ -490,7 +491,7 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
         _openBytes = 0;
         foreach ((WatchGroup group, WatchedRevision? message) in _openMessages.OrderBy(open => open.Value?.MemoryBytes))
         {
-            if (message is not null && _openBytes + message.MemoryBytes <= host.Budget.Responses.MaxPermitBytes / 2)
+            if (message is not null && _openBytes + message.MemoryBytes <= host.Budget.Transfers.MaxPermitBytes / 2)
             {
                 _openBytes += message.MemoryBytes;
             }

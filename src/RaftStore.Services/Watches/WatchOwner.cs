@@ -1,8 +1,7 @@
-using RaftStore.Cluster.Limits;
+using RaftStore.Cluster.Overload;
 using RaftStore.Node.Watches;
 using RaftStore.Services.Auth;
-using RaftStore.Services.Fairness;
-using RaftStore.Services.Limits;
+using RaftStore.Services.Overload;
 
 namespace RaftStore.Services.Watches;
 
@@ -10,8 +9,7 @@ namespace RaftStore.Services.Watches;
 /// What all watches of one request have in common. A request may have tens of thousands, so they do not each keep a
 /// copy.
 /// </summary>
-/// <param name="caller">The caller. A watch ends if the caller loses permission to read its keys.</param>
-internal sealed class WatchOwner(ReplicaHost host, WatchHub hub, FairQueuing fairness, Caller caller)
+internal sealed class WatchOwner(ReplicaHost host, WatchHub hub, FairQueuing fairness, ServiceCallContext call)
 {
     public ReplicaHost Host => host;
 
@@ -20,24 +18,17 @@ internal sealed class WatchOwner(ReplicaHost host, WatchHub hub, FairQueuing fai
     /// <summary>Schedules reads from history.</summary>
     public FairQueuing Fairness => fairness;
 
-    public Caller Caller => caller;
+    /// <summary>A watch ends if this caller loses permission to read its keys.</summary>
+    public Caller Caller { get; } = call.Caller;
 
-    /// <summary>
-    /// The caller's <see cref="ClientId"/>, which owns the permits from <see cref="MemoryBudget.Streams"/>.
-    /// </summary>
-    public object Client { get; } = ClientId.Of(caller);
+    /// <summary>The connection that pays for the watches and their messages.</summary>
+    public ConnectionMemory Memory { get; } = call.Memory ?? new ConnectionMemory(host.Budget, call.Caller.Client);
 
     /// <summary>
     /// The memory limit for one read from history, in bytes. A read may exceed the limit if a single revision is larger
     /// than the limit.
     /// </summary>
     public long PieceBytes { get; set; } = WatchHistory.PieceBytes;
-
-    /// <summary>
-    /// Watches with the same <c>MemoryOwner</c> count as one consumer of the memory budget. If it is null, this request
-    /// is the consumer.
-    /// </summary>
-    public object? MemoryOwner { get; set; }
 
     /// <summary>
     /// Whether the watches count as stalled when the node has no leader. If false, they keep waiting for changes, as

@@ -1,11 +1,11 @@
 using RaftStore.Cluster.Limits;
+using RaftStore.Cluster.Overload;
 using RaftStore.Node.Watches;
 using RaftStore.Services.Audit;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
-using RaftStore.Services.Fairness;
 using RaftStore.Services.Keys;
-using RaftStore.Services.Limits;
+using RaftStore.Services.Overload;
 
 namespace RaftStore.Services.Watches;
 
@@ -38,7 +38,7 @@ internal sealed partial class WatchService(
         );
 
     /// <summary>Creates the owner for the watches of one request.</summary>
-    public WatchOwner NewOwner(in Caller caller) => new(host, _hub, fairness, caller);
+    public WatchOwner NewOwner(in ServiceCallContext call) => new(host, _hub, fairness, call);
 
     /// <inheritdoc cref="Authorizer.TryCatchUpAsync"/>
     public ValueTask<bool> TryCatchUpAsync() => permissions.TryCatchUpAsync();
@@ -110,9 +110,9 @@ internal sealed partial class WatchService(
             );
         }
 
-        owner ??= NewOwner(call.Caller);
+        owner ??= NewOwner(call);
         int idleBytes = WatchBytes + query.Keys.Start.Length + query.Keys.End.GetValueOrDefault().Length;
-        if (host.Budget.Streams.TryAcquire(owner.Client, idleBytes) is not { } memory)
+        if (owner.Memory.TryAcquire(MemoryUse.Watch, idleBytes) is not { } memory)
         {
             return (null, Refuse(call.Caller));
         }
@@ -120,21 +120,20 @@ internal sealed partial class WatchService(
         return (new WatchStream(owner, query, after ?? view.Revision, view, memory), null);
     }
 
-    /// <summary>Logs that a watch or a stream does not fit into <see cref="MemoryBudget.Streams"/>.</summary>
+    /// <summary>Logs that a watch or a stream does not fit into <see cref="MemoryBudget.Resident"/>.</summary>
     /// <returns>The error to respond with.</returns>
     public Problem Refuse(in Caller caller)
     {
-        MemoryLimiter memory = host.Budget.Streams;
-        long heldKiB = memory.HeldBy(ClientId.Of(caller)) >> 10;
+        MemoryPool memory = host.Budget.Resident;
+        long heldKiB = memory.HeldBy(caller.Client) >> 10;
         if (_warnings.TryPass(host.Clock.NowMs, out _))
         {
-            string client = caller.IsAuthenticated ? $"account {caller.Name}" : $"address {caller.From}";
-            LogRefused(_log, client, heldKiB, memory.UsedBytes >> 10, memory.CapacityBytes >> 10);
+            LogRefused(_log, caller.Client, heldKiB, memory.UsedBytes >> 10, memory.CapacityBytes >> 10);
         }
 
         return new Problem(
             ProblemType.Overloaded,
-            $"This client has used its share of the node's memory for open watches and streams: {heldKiB} KiB (--max-memory). End some, or use another node."
+            $"This client has used its share of the node's memory for connections and watches: {heldKiB} KiB (--max-memory). End some, or use another node."
         );
     }
 
@@ -143,5 +142,5 @@ internal sealed partial class WatchService(
         LogLevel.Warning,
         "This node refuses new watches and streams of {Client}, which holds {HeldKiB} KiB. All clients hold {UsedKiB} of {LimitKiB} KiB. Raise --max-memory"
     )]
-    private static partial void LogRefused(ILogger logger, string client, long heldKiB, long usedKiB, long limitKiB);
+    private static partial void LogRefused(ILogger logger, ClientId client, long heldKiB, long usedKiB, long limitKiB);
 }

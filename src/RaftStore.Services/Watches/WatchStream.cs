@@ -1,9 +1,9 @@
 using System.Diagnostics.CodeAnalysis;
-using RaftStore.Cluster.Limits;
+using RaftStore.Cluster.Overload;
 using RaftStore.Kv;
 using RaftStore.Node.Runtime;
 using RaftStore.Node.Watches;
-using RaftStore.Services.Fairness;
+using RaftStore.Services.Overload;
 
 namespace RaftStore.Services.Watches;
 
@@ -33,7 +33,7 @@ internal interface IWatchListener
 internal sealed class WatchStream : IDisposable
 {
     private readonly WatchGroup _group;
-    private readonly MemoryLimiter.Permit _idlePermit;
+    private readonly MemoryPermit _idlePermit;
     private readonly LinkedListNode<WatchStream> _member;
     private readonly int _stallsAtStart;
     private AuthView _rules;
@@ -53,25 +53,19 @@ internal sealed class WatchStream : IDisposable
     private long _revisionLead;
 
     // The permit reserves memory for messages that the caller still holds or is about to receive.
-    private MemoryLimiter.Permit? _permit;
+    private MemoryPermit? _permit;
 
     /// <summary>Begins a watch. The stream releases the permit.</summary>
     /// <param name="after">The watch reports the changes after this revision.</param>
     /// <param name="view">The node's latest state, in which the caller may read the keys.</param>
     /// <param name="idlePermit">The permit for the memory of the watch itself.</param>
-    public WatchStream(
-        WatchOwner owner,
-        WatchQuery query,
-        long after,
-        KvView view,
-        MemoryLimiter.Permit idlePermit
-    )
+    public WatchStream(WatchOwner owner, WatchQuery query, long after, KvView view, MemoryPermit idlePermit)
     {
         Owner = owner;
         _idlePermit = idlePermit;
         _rules = view.Table<AuthView>();
         _member = new LinkedListNode<WatchStream>(this);
-        _group = owner.Hub.Join(query, view, owner.Client);
+        _group = owner.Hub.Join(query, view, owner.Caller.Client);
         _stallsAtStart = owner.Hub.Stalls;
         _revisionLead = WatchHub.RevisionLead(view);
         _isInFuture = after > view.Revision;
@@ -108,11 +102,7 @@ internal sealed class WatchStream : IDisposable
     /// <summary>The memory that is reserved for the messages of the last read, in bytes.</summary>
     public long PermitBytes => _permit?.Bytes ?? 0;
 
-    /// <summary>
-    /// True if the last messages came from history, and count against <see cref="MemoryBudget.Watches"/>. New changes
-    /// count against <see cref="MemoryBudget.Responses"/> instead, so that they never wait behind watches that catch
-    /// up.
-    /// </summary>
+    /// <summary>True if the watch is behind its group, and so reads from history.</summary>
     public bool ReadsHistory { get; private set; }
 
     /// <summary>
@@ -140,7 +130,7 @@ internal sealed class WatchStream : IDisposable
 
     private WatchHub Hub => Owner.Hub;
 
-    private MemoryLimiter Memory => ReadsHistory ? Host.Budget.Watches : Host.Budget.Responses;
+    private ConnectionMemory Memory => Owner.Memory;
 
     /// <summary>
     /// Reads the new changes, if there are any, without waiting. If it adds messages, call
@@ -188,7 +178,7 @@ internal sealed class WatchStream : IDisposable
         if (neededBytes > 0 && ResumeAt == 0)
         {
             ReleaseMessages();
-            _permit = await Memory.AcquireAsync(Owner.MemoryOwner ?? Owner, neededBytes, timeout, cancellationToken);
+            _permit = await Memory.AcquireAsync(MemoryUse.Response, neededBytes, timeout, cancellationToken);
             await YieldIfBehind();
             next = Read(into, mayReadHistory: true, out neededBytes);
         }
@@ -297,17 +287,7 @@ internal sealed class WatchStream : IDisposable
         // Read the hub's revision before reading the group's messages. A message that is published in the meantime is
         // not missed: either the group returns the message, or the message wakes this watch.
         long seen = Hub.Seen;
-
-        // A permit for history does not cover new changes, which count against another limiter.
-        long? permitBytes = ReadsHistory ? null : _permit?.Bytes;
-        bool isBehind = !_group.TryRead(_member, into, permitBytes, out bool hasAll, out long neededBytes);
-        if (isBehind != ReadsHistory)
-        {
-            // The watch has caught up or fallen behind, so its permit is from the wrong limiter.
-            ReleasePermit();
-            ReadsHistory = isBehind;
-        }
-
+        ReadsHistory = !_group.TryRead(_member, into, _permit?.Bytes, out bool hasAll, out long neededBytes);
         long lastRevision = into.Count > 0 ? into[^1].Revision : 0;
         long upTo = hasAll ? Math.Max(lastRevision, seen) : lastRevision;
         return new GroupRead(upTo, hasAll, neededBytes);
@@ -372,7 +352,7 @@ internal sealed class WatchStream : IDisposable
     private long ReadPiece(KvReader reader, List<WatchedRevision> into)
     {
         // Halve the piece until it fits, because clients that never read may hold most of the memory.
-        long neededBytes = Math.Min(Owner.PieceBytes, Memory.CapacityBytes / 4);
+        long neededBytes = Math.Min(Owner.PieceBytes, Host.Budget.Transfers.CapacityBytes / 8);
         while (!TryReserve(neededBytes))
         {
             if (neededBytes <= MemoryBudget.FreeBytes)
@@ -411,11 +391,10 @@ internal sealed class WatchStream : IDisposable
             return false;
         }
 
-        // Small changes use their client's share of the memory for streams, so that they do not wait behind long
-        // responses.
+        // Small changes count as a part of their watch, so that they do not wait behind long responses.
         if (bytes <= MemoryBudget.FreeBytes)
         {
-            _permit = Host.Budget.Streams.TryAcquire(Owner.Client, bytes);
+            _permit = Memory.TryAcquire(MemoryUse.Watch, bytes, mayEvict: false);
         }
 
         return TryReserve(bytes);
@@ -426,7 +405,7 @@ internal sealed class WatchStream : IDisposable
     [MemberNotNullWhen(true, nameof(_permit))]
     private bool TryReserve(long bytes)
     {
-        _permit ??= Memory.TryAcquire(Owner.MemoryOwner ?? Owner, bytes);
+        _permit ??= Memory.TryAcquire(MemoryUse.Response, bytes, mayEvict: false);
         return _permit is not null;
     }
 

@@ -1,4 +1,4 @@
-using RaftStore.Node.Fairness;
+using RaftStore.Cluster.Overload;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Model;
 using RaftStore.Simulation.Tracing;
@@ -11,7 +11,7 @@ internal sealed class SimulatedClient(SimulatedWorld world, Workload workload, i
     private const long RequestTimeoutMs = 3_000;
     private const int BytesPerSeat = 512;
 
-    private readonly RequestFlowId _flow = new RequestFlowId(account, Connection: number);
+    private readonly RequestFlowId _flow = new(new ClientId(Account: 1, account, Address: null), Connection: number);
     private SimulatedMachine? _machine;
     private SimulatedRequest? _request;
     private ValueTask<ProposalOutcome> _write;

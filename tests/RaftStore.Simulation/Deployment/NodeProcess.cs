@@ -39,7 +39,7 @@ internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
         : this(cluster, node, SettingsOf(cluster, node), new ProcessClock(cluster.World, node.Machine)) { }
 
     private NodeProcess(DeployedCluster cluster, DeployedNode node, ServerSettings settings, ProcessClock clock)
-        : base(settings, clock)
+        : base(settings, clock, processors: 2)
     {
         _cluster = cluster;
         Node = node;

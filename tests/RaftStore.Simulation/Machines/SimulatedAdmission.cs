@@ -1,5 +1,5 @@
 using System.Runtime.ExceptionServices;
-using RaftStore.Node.Fairness;
+using RaftStore.Cluster.Overload;
 using RaftStore.Simulation.Time;
 using RaftStore.Simulation.Tracing;
 
@@ -74,7 +74,7 @@ internal sealed class SimulatedAdmission : VirtualTimeProvider, IDisposable
 
     private void Resume(QueuedRequest request)
     {
-        string client = request.Flow.Client;
+        ClientId client = request.Flow.Client;
         _world.Coverage.Hit(
             "queued request overtook an older one",
             request.GetResult() && _waiting.IndexOf(request) > 0 ? 1 : 0

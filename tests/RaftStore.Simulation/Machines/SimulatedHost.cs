@@ -7,7 +7,6 @@ using RaftStore.Node.Runtime;
 using RaftStore.Services.Accounts;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Etcd;
-using RaftStore.Services.Fairness;
 using RaftStore.Services.History;
 using RaftStore.Services.Inspection;
 using RaftStore.Services.Issuers;
@@ -15,6 +14,7 @@ using RaftStore.Services.Keys;
 using RaftStore.Services.Leases;
 using RaftStore.Services.Limits;
 using RaftStore.Services.Locks;
+using RaftStore.Services.Overload;
 using RaftStore.Services.Watches;
 using RaftStore.Simulation.Time;
 using RaftStore.Simulation.Tracing;
@@ -37,7 +37,7 @@ internal sealed class SimulatedHost : MemberHost, IIssuerTransport, IDisposable
         : this(world, machine, DrawSettings(world, machine), new MachineClock(machine)) { }
 
     private SimulatedHost(SimulatedWorld world, SimulatedMachine machine, ServerSettings settings, MachineClock clock)
-        : base(settings, clock)
+        : base(settings, clock, processors: 2)
     {
         Machine = machine;
         MachineClock = clock;
@@ -50,13 +50,11 @@ internal sealed class SimulatedHost : MemberHost, IIssuerTransport, IDisposable
 
         // Leave the clients only what a full store would, or even less, so that a few megabytes of traffic exhaust
         // their memory.
-        Budget.ReportStore(Budget.MaxStoreBytes, Kv.HardLimits.MaxValueBytes);
-        Budget.Streams.Resize(Budget.Streams.CapacityBytes / 3);
-        Budget.Responses.Resize(
-            Budget.Responses.CapacityBytes / _random.Between(1, 4),
-            Budget.Responses.MaxPermitBytes
-        );
-        Budget.SharedPool.CapacityBytes = Budget.Responses.CapacityBytes / 2;
+        Budget.ReportStore(Budget.Shares.MaxStore, Kv.HardLimits.MaxValueBytes);
+        long residentBytes = Budget.Resident.CapacityBytes / 8;
+        Budget.Resident.Resize(residentBytes, limitBytes: residentBytes, maxPermitBytes: residentBytes);
+        long transferBytes = _random.Between(2, 6) << 20;
+        Budget.Transfers.Resize(transferBytes, limitBytes: transferBytes / 2 * 3, maxPermitBytes: transferBytes);
         Limits = new ClientLimits(settings);
         Permissions = new Authorizer(this);
         IssuerKeys = new IssuerKeys(this, Permissions, this, settings, NullLogger<IssuerKeys>.Instance);
@@ -126,8 +124,6 @@ internal sealed class SimulatedHost : MemberHost, IIssuerTransport, IDisposable
     /// <summary>Never cancelled, because a simulated process ends without warning.</summary>
     public override CancellationToken Stopping => CancellationToken.None;
 
-    public override int ProcessorCount => 2;
-
     protected override StartedNode? Started => _started;
 
     /// <summary>Gives a replica this process's timers, time of day and memory limits.</summary>
@@ -136,9 +132,9 @@ internal sealed class SimulatedHost : MemberHost, IIssuerTransport, IDisposable
         {
             Time = Time,
             TimeOfDayOffsetMs = Clock.TimeOfDayOffsetMs,
-            MemoryQuotaBytes = Budget.QuotaBytes,
-            MaxStoreBytes = Budget.MaxStoreBytes,
-            MaxInputBytes = Budget.QueuedBytes,
+            MemoryQuotaBytes = Budget.Shares.Quota,
+            MaxStoreBytes = Budget.Shares.MaxStore,
+            MaxInputBytes = Budget.Shares.Queued,
         };
 
     /// <summary>Called when the process has loaded its data.</summary>

@@ -1,7 +1,7 @@
 using System.Net;
 using RaftStore.Cluster.Limits;
+using RaftStore.Cluster.Overload;
 using RaftStore.Kv.Mvcc;
-using RaftStore.Node.Fairness;
 using RaftStore.Node.Watches;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
@@ -52,13 +52,13 @@ internal static class HostInvariants
 
         long heldBytes =
             (watches * WatchBytes) + WatchedChange.MemoryOf(unsent.Count, unsent.Sum(change => change.Bytes));
-        long permittedBytes = budget.Responses.UsedBytes + budget.Watches.UsedBytes + budget.Streams.UsedBytes;
+        long permittedBytes = budget.Resident.UsedBytes + budget.Transfers.UsedBytes;
         SimAssert.That(
             heldBytes <= permittedBytes,
             $"{host.Id} holds {heldBytes} bytes for {watches} watches, but has permits for only {permittedBytes}"
         );
         SimAssert.That(
-            permittedBytes + host.Watches.BacklogBytes <= budget.TotalBytes - budget.MaxStoreBytes,
+            permittedBytes + host.Watches.BacklogBytes <= budget.TotalBytes - budget.Shares.MaxStore,
             $"{host.Id} has permits for {permittedBytes} bytes and a backlog of {host.Watches.BacklogBytes}, but its budget is {budget.TotalBytes}"
         );
     }
@@ -101,15 +101,10 @@ internal static class HostInvariants
     public static void CheckIdle(SimulatedHost host)
     {
         MemoryBudget budget = host.Budget;
-        (long, long, long, long) bytes = (
-            budget.Responses.UsedBytes,
-            budget.Watches.UsedBytes,
-            budget.Streams.UsedBytes,
-            host.Watches.BacklogBytes
-        );
+        (long, long, long) bytes = (budget.Resident.UsedBytes, budget.Transfers.UsedBytes, host.Watches.BacklogBytes);
         SimAssert.That(
-            bytes == default,
-            $"{host.Id} has no clients, but counts {bytes} bytes for responses, history, streams and the backlog"
+            bytes == default && budget.Clients.All.All(client => client.Connections.Count == 0),
+            $"{host.Id} has no clients, but counts {bytes} bytes in its two pools and the backlog"
         );
         foreach (PriorityLevel level in host.Fairness.Levels)
         {

@@ -1,5 +1,6 @@
 using Grpc.Core;
 using RaftStore.Cluster.Limits;
+using RaftStore.Cluster.Overload;
 using RaftStore.Etcd;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
@@ -16,8 +17,7 @@ namespace RaftStore.Simulation.Tenants;
 /// <param name="host">The server; null if the connection will be refused.</param>
 internal sealed class WatchConnection(ClientContext context, SimulatedHost? host, bool isGrpc)
     : IAsyncStreamReader<WatchRequest>,
-        IServerStreamWriter<WatchResponse>,
-        IEvictable
+        IServerStreamWriter<WatchResponse>
 {
     private const int WindowBytes = 64 << 10;
     private const int EventBytes = 32;
@@ -42,8 +42,6 @@ internal sealed class WatchConnection(ClientContext context, SimulatedHost? host
     public Problem? Problem { get; private set; }
 
     public long SentBytes { get; private set; }
-
-    public object Client { get; private set; } = new();
 
     public WatchRequest Current { get; private set; } = new();
 
@@ -85,9 +83,9 @@ internal sealed class WatchConnection(ClientContext context, SimulatedHost? host
         });
     }
 
-    public void Evict()
+    private void Evict()
     {
-        context.World.Coverage.Hit("stalled client evicted");
+        context.World.Coverage.Hit("largest client evicted");
         Close(Evicted);
     }
 
@@ -95,15 +93,15 @@ internal sealed class WatchConnection(ClientContext context, SimulatedHost? host
     public async ValueTask<(bool, Problem?)> ServeAsync(SimulatedHost server, ServiceCallContext call)
     {
         using CancellationTokenSource closed = new();
+        ConnectionMemory memory = new(server.Budget, call.Caller.Client, Evict);
         await using WatchSession session = new(
             server,
             server.Store,
             server.Watches,
-            new WatchCall(call, this, isGrpc, closed.Token),
+            new WatchCall(call with { Memory = memory }, isGrpc, closed.Token),
             this
         );
         server.Sessions.Add(session);
-        Client = ClientId.Of(call.Caller);
         _cancel = closed.Cancel;
         try
         {

@@ -59,15 +59,14 @@ internal sealed record Plan
         0, // None: the client races with the handler itself.
         100, // ClientLimits.PeriodMs, WatchHub.RetryMs
         250, // LockService.RetryMs, WatchHub.MaxGatherMs
-        300, // The stall timeout of MemoryBudget.Requests
+        400, // Two of MemoryPool.SweepInterval, and of RequestMemory.CheckInterval
         500, // WatchHub.CheckMs, LeaseService.QueryTimeoutMs
         1000, // RequestMemory.MaxWait
         1000, // ClientTls.IdleMs, ConnectionLimiter.MinIdleMs, Http2FrameCountingReader.PauseMs
         2000, // MemberProxy.Timeout, Authorizer.CatchUpTimeoutMs
-        3000, // The stall timeout of MemoryLimiter
-        5000, // BodyReader.ReadTimeout, ServerApp.SlowestRate
-        5000, // --request-timeout, ResponseMemoryLimiter.Timeout, RetainedStreams.RetentionMs
-        5100, // BodyReader.AbortDelay, after its ReadTimeout
+        3000, // MemoryPool.StillSweeps
+        5000, // RequestMemory.MaxSilentChecks, ServerApp.SlowestRate
+        5000, // --request-timeout, ResponseMemory.Timeout
         10_000, // ServerApp.HeadersTimeout, HandshakeQueue.Timeout
         10_000, // MessageMemoryLimiter.PublicTimeout, SnapshotEndpoint.SlowestRate, WatchEndpoint.ProgressMs
         20_000, // ClientSocketOptions.StallTimeout

@@ -56,7 +56,7 @@ internal sealed class ChunkedGrpcResponse
         chunk.Advance(PrefixBytes);
         foreach ((ReadOnlyMemory<byte> bytes, DeferredKeyValueList? items, int field) in message._parts)
         {
-            if (bytes.Length > ResponseMemoryLimiter.ChunkBytes)
+            if (bytes.Length > ResponseMemory.ChunkBytes)
             {
                 await FlushAsync(context, chunk);
                 await WriteAsync(context, bytes);
@@ -67,7 +67,7 @@ internal sealed class ChunkedGrpcResponse
 
             // WriteChunk encodes the next items, and returns false while more remain. After each flush, other long
             // reads get a turn, and the caller's permissions are checked again.
-            while (items?.WriteChunk(chunk, field) == false || chunk.WrittenCount >= ResponseMemoryLimiter.ChunkBytes)
+            while (items?.WriteChunk(chunk, field) == false || chunk.WrittenCount >= ResponseMemory.ChunkBytes)
             {
                 await FlushAsync(context, chunk);
                 await context.NextTimeSlice();
@@ -90,7 +90,7 @@ internal sealed class ChunkedGrpcResponse
         // little.
         while (!bytes.IsEmpty)
         {
-            int length = Math.Min(bytes.Length, 2 * ResponseMemoryLimiter.ChunkBytes);
+            int length = Math.Min(bytes.Length, 2 * ResponseMemory.ChunkBytes);
             FlushResult flushed = await context.Response.BodyWriter.WriteAsync(bytes[..length], context.RequestAborted);
             if (flushed.IsCompleted)
             {

@@ -1,10 +1,9 @@
 using RaftStore.Backup.EtcdFiles;
-using RaftStore.Cluster.Limits;
 using RaftStore.Etcd;
 using RaftStore.Kv;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Server.Overload;
-using RaftStore.Services.Fairness;
+using RaftStore.Services.Overload;
 
 namespace RaftStore.Server.Api.Etcd;
 
@@ -45,11 +44,7 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
     /// the caller must keep the store's reader open until the request ends.
     /// </summary>
     /// <returns>The items, and whether the query's limit excluded any items.</returns>
-    public static async ValueTask<(List<KeyValue> Items, bool More)> ReadAsync(
-        EtcdCall call,
-        RangeCursor cursor,
-        MemoryLimiter responses
-    )
+    public static async ValueTask<(List<KeyValue> Items, bool More)> ReadAsync(EtcdCall call, RangeCursor cursor)
     {
         // Find out how much memory the sort needs. That may take several time slices. An internal call has no HTTP
         // response to stream into, so it reserves nothing and reads all items at once.
@@ -60,8 +55,7 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
         }
 
         bool mayKeepSorted =
-            sortingBytes > MessageMemoryLimiter.FreeBytes
-            && await ReserveSortAsync(call.Http!, sortingBytes, responses);
+            sortingBytes > MessageMemoryLimiter.FreeBytes && await ReserveSortAsync(call.Http!, sortingBytes);
         DeferredKeyValueList items = new(cursor);
         await cursor.VisitAsync(call.NextTimeSlice, items.Measure);
         bool more = cursor.More;
@@ -97,7 +91,7 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
 
     /// <summary>
     /// Encodes the next chunk of items as a repeated field. A chunk has about
-    /// <see cref="ResponseMemoryLimiter.ChunkBytes"/> bytes.
+    /// <see cref="ResponseMemory.ChunkBytes"/> bytes.
     /// </summary>
     /// <returns>True if the last item has been written.</returns>
     public bool WriteChunk(IBufferWriter<byte> target, int field)
@@ -108,7 +102,7 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
             _isWritten = _cursor.VisitSlice(
                 (in KvItemSpan item) =>
                 {
-                    if (written >= ResponseMemoryLimiter.ChunkBytes)
+                    if (written >= ResponseMemory.ChunkBytes)
                     {
                         return false;
                     }
@@ -144,11 +138,11 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
     /// thousands. The others are repeated when they are sent, one at a time.
     /// </summary>
     /// <returns>True if the sorted items may stay in memory until they are sent.</returns>
-    private static async ValueTask<bool> ReserveSortAsync(HttpContext http, long bytes, MemoryLimiter responses)
+    private static async ValueTask<bool> ReserveSortAsync(HttpContext http, long bytes)
     {
         bool isFirst = !http.Items.TryGetValue(SharedSortBytes, out object? shared);
         long sharedBytes = (long?)shared ?? 0;
-        if (await responses.HoldAsync(http, Math.Max(0, bytes - sharedBytes)) is { } refused)
+        if (await http.HoldResponseAsync(Math.Max(0, bytes - sharedBytes)) is { } refused)
         {
             throw EtcdErrors.OfMemory(refused);
         }

@@ -1,7 +1,7 @@
 using Grpc.Core;
 using RaftStore.Server.Overload;
 using RaftStore.Server.Requests;
-using RaftStore.Services.Fairness;
+using RaftStore.Services.Overload;
 
 namespace RaftStore.Server.Api.Etcd;
 
@@ -18,9 +18,6 @@ internal readonly record struct EtcdCall(ServiceCallContext Service, Cancellatio
     /// <see cref="DeferredKeyValueList"/>.
     /// </summary>
     public HttpContext? Http { get; init; }
-
-    /// <summary>For a stream, the connection that is charged for its unread messages; otherwise null.</summary>
-    public object? MemoryOwner { get; init; }
 
     /// <summary>A gRPC call, which ignores the idempotency and fence headers of the HTTP API.</summary>
     public static EtcdCall OfGrpc(HttpContext context, ApiRequest request, CancellationToken cancelled) =>

@@ -1,8 +1,8 @@
 using Grpc.Core;
+using RaftStore.Cluster.Overload;
 using RaftStore.Etcd;
 using RaftStore.Kv;
 using RaftStore.Node.Watches;
-using RaftStore.Server.Overload;
 using RaftStore.Services.Locks;
 using RaftStore.Services.Watches;
 
@@ -182,16 +182,16 @@ internal sealed class EtcdElectionService(
     /// Waits for the memory to send a value: its copy, the encoded message, and the connection's buffers.
     /// </summary>
     /// <returns>Null for a short value.</returns>
-    private async ValueTask<IDisposable?> ReserveAsync(EtcdCall call, int valueBytes)
+    private static async ValueTask<IDisposable?> ReserveAsync(EtcdCall call, int valueBytes)
     {
         if (valueBytes <= MessageMemoryLimiter.FreeBytes)
         {
             return null;
         }
 
-        object owner = call.MemoryOwner ?? ResponseMemoryLimiter.OwnerOf(call.Http!);
-        long bytes = Math.Min(3L * valueBytes, store.Responses.MaxPermitBytes);
-        return await store.Responses.AcquireAsync(owner, bytes, Timeout.InfiniteTimeSpan, call.Cancelled);
+        ConnectionMemory memory = call.Service.Memory!;
+        long bytes = Math.Min(3L * valueBytes, memory.MaxPermitBytes);
+        return await memory.AcquireAsync(MemoryUse.Response, bytes, Timeout.InfiniteTimeSpan, call.Cancelled);
     }
 
     /// <summary>Waits for the first candidate of an election that had none at a revision.</summary>
@@ -239,7 +239,6 @@ internal sealed class EtcdElectionService(
         }
 
         using WatchStream changes = stream;
-        changes.Owner.MemoryOwner = call.MemoryOwner;
         WatchReader reader = new(changes);
         List<WatchedRevision> messages = [];
 

@@ -2,7 +2,6 @@ using Grpc.Core;
 using RaftStore.Etcd;
 using RaftStore.Kv;
 using RaftStore.Server.Connections;
-using RaftStore.Server.Overload;
 using RaftStore.Server.Requests;
 
 namespace RaftStore.Server.Api.Etcd;
@@ -69,13 +68,7 @@ internal sealed class EtcdInterceptor(NodeService node, Authorizer permissions, 
             ? node.Stopping
             : CancellationToken.None;
         using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(call.Cancelled, stopping);
-        Task responding = handler(
-            call with
-            {
-                Cancelled = end.Token,
-                MemoryOwner = ResponseMemoryLimiter.OwnerOf(context),
-            }
-        );
+        Task responding = handler(call with { Cancelled = end.Token });
         Task leaderLostOrCancelled = WaitForEndAsync(WantsLeader(context), end.Token);
         Caller caller = call.Service.Caller;
 

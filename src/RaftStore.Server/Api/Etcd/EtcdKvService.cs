@@ -5,7 +5,7 @@ using RaftStore.Kv.Mvcc;
 using RaftStore.Node;
 using RaftStore.Server.Overload;
 using RaftStore.Server.Requests;
-using RaftStore.Services.Fairness;
+using RaftStore.Services.Overload;
 
 namespace RaftStore.Server.Api.Etcd;
 
@@ -88,8 +88,7 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
         RangeCursor cursor = (read.Reader ?? throw ErrorOf(call, query, read.Problem!)).Read(query);
         PageBounds all = await cursor.MeasureAsync(call.Http!);
         if (
-            await store.Responses.HoldAsync(call.Http!, 2 * MessageMemoryLimiter.BytesForChunks(all.LongestBytes)) is
-            { } refused
+            await call.Http!.HoldResponseAsync(2 * MessageMemoryLimiter.BytesForChunks(all.LongestBytes)) is { } refused
         )
         {
             throw EtcdErrors.OfMemory(refused);
@@ -100,7 +99,7 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
         long bytes = 0;
         await foreach (StoredItem item in cursor.ItemsAsync(call.NextTimeSlice))
         {
-            if (bytes >= ResponseMemoryLimiter.ChunkBytes)
+            if (bytes >= ResponseMemory.ChunkBytes)
             {
                 await responses.WriteAsync(
                     new RangeStreamResponse { RangeResponse = new RangeResponse { Kvs = chunk } },
@@ -226,7 +225,7 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
     /// <summary>The response to a query, without its header.</summary>
     public static async ValueTask<RangeResponse> ReadAsync(EtcdCall call, RangeCursor cursor, KvService store)
     {
-        (List<KeyValue> items, bool more) = await DeferredKeyValueList.ReadAsync(call, cursor, store.Responses);
+        (List<KeyValue> items, bool more) = await DeferredKeyValueList.ReadAsync(call, cursor);
         long count = await cursor.CountAsync(call.NextTimeSlice);
         return new RangeResponse
         {

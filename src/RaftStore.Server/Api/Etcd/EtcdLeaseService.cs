@@ -1,8 +1,7 @@
 using System.Runtime.ExceptionServices;
 using Grpc.Core;
-using RaftStore.Cluster.Limits;
+using RaftStore.Cluster.Overload;
 using RaftStore.Etcd;
-using RaftStore.Server.Connections;
 using RaftStore.Server.Overload;
 using RaftStore.Services.Leases;
 
@@ -74,7 +73,7 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
     )
     {
         using CancellationTokenSource failed = CancellationTokenSource.CreateLinkedTokenSource(call.Cancelled);
-        ConnectionMemory? memory = (call.MemoryOwner as ClientPipeWriter)?.Memory;
+        ConnectionMemory? memory = call.Service.Memory;
         Task responding = Task.CompletedTask;
         ExceptionDispatchInfo? failure = null;
         try
@@ -82,7 +81,7 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
             for (long count = 1; failure is null && await requests.MoveNext(failed.Token); count++)
             {
                 // The stream's own charge covers one renewal. So without memory, the stream only becomes slower.
-                bool isCharged = memory?.TryAddWork(RenewalBytes) != false;
+                bool isCharged = memory?.TryCount(RenewalBytes) != false;
                 responding = RespondAsync(responding, requests.Current.Id, isCharged ? RenewalBytes : 0);
                 if (!isCharged || count % MaxRenewals == 0)
                 {
@@ -128,7 +127,7 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
             }
             finally
             {
-                memory?.AddWork(-chargedBytes);
+                memory?.Count(-chargedBytes);
             }
         }
     }
@@ -236,20 +235,20 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
     /// <returns>
     /// The permit, which is needed only until the finished response gets its own; null for a short list.
     /// </returns>
-    private async ValueTask<IDisposable?> ReserveAsync(EtcdCall call, long bytes)
+    private static async ValueTask<IDisposable?> ReserveAsync(EtcdCall call, long bytes)
     {
         if (bytes <= MessageMemoryLimiter.FreeBytes || call.Http is not { } http)
         {
             return null;
         }
 
-        if (await store.Responses.HoldAsync(http, bytes) is { } refused)
+        if (await http.HoldResponseAsync(bytes) is { } refused)
         {
             throw EtcdErrors.OfMemory(refused);
         }
 
         await http.NextTimeSlice();
-        return http.Features.Get<MemoryLimiter.Permit>();
+        return http.Features.Get<MemoryPermit>();
     }
 
     private async ValueTask<ChangeOutcome> RenewAsync(EtcdCall call, long id)

@@ -8,10 +8,10 @@ using RaftStore.Node;
 using RaftStore.Server.Requests;
 using RaftStore.Server.Responses;
 using RaftStore.Server.Telemetry;
-using RaftStore.Services.Fairness;
 using RaftStore.Services.Health;
 using RaftStore.Services.Limits;
 using RaftStore.Services.Members;
+using RaftStore.Services.Overload;
 
 namespace RaftStore.Server.Api.Etcd;
 

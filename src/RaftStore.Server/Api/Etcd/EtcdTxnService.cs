@@ -4,7 +4,7 @@ using RaftStore.Kv;
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>Transactions: etcd's method <c>Txn</c>.</summary>
-internal sealed class EtcdTxnService(NodeService node, KvService store, MessageMemoryLimiter memory)
+internal sealed class EtcdTxnService(NodeService node, KvService store)
 {
     /// <summary>
     /// The maximum overhead per comparison or operation, in bytes, when a transaction is encoded as a command.
@@ -15,7 +15,7 @@ internal sealed class EtcdTxnService(NodeService node, KvService store, MessageM
     public async Task<TxnResponse> TxnAsync(EtcdCall call, TxnRequest request)
     {
         int parts = EtcdTxnValidator.Check(request);
-        memory.HoldParts(call.Http, parts);
+        MessageMemoryLimiter.HoldParts(call.Http, parts);
         KvTransaction transaction = ToTransaction(request);
 
         // The size limit should not count what our own encoding adds to the request.
@@ -48,7 +48,7 @@ internal sealed class EtcdTxnService(NodeService node, KvService store, MessageM
         {
             Deleted = result.Deleted,
             PrevKvs = result.Deferred is { } query
-                ? (await DeferredKeyValueList.ReadAsync(call, reader!.Read(query), store.Responses)).Items
+                ? (await DeferredKeyValueList.ReadAsync(call, reader!.Read(query))).Items
                 : ItemsOf(result),
         };
 

@@ -15,12 +15,7 @@ internal sealed class EtcdWatchService(NodeService node, KvService store, WatchS
     )
     {
         // Only a gRPC call has the Http property.
-        WatchCall watchCall = new(
-            call.Service,
-            call.MemoryOwner ?? new object(),
-            IsGrpc: call.Http is not null,
-            call.Cancelled
-        );
+        WatchCall watchCall = new(call.Service, IsGrpc: call.Http is not null, call.Cancelled);
         await using WatchSession session = new(node.Host, store, watches, watchCall, responses);
         await session.RunAsync(requests);
     }

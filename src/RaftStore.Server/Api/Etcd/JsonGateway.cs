@@ -10,7 +10,6 @@ namespace RaftStore.Server.Api.Etcd;
 /// <summary>etcd's gRPC gateway: the same methods as JSON over HTTP/1.1. Bodies may have any media type.</summary>
 internal sealed class JsonGateway(
     KvService store,
-    BodyReader bodies,
     EtcdInterceptor interceptor,
     MessageMemoryLimiter memory,
     TimeProvider time
@@ -42,7 +41,7 @@ internal sealed class JsonGateway(
             await RunWithTimeoutAsync(context, async end =>
                 message = await handler(new EtcdCall(request.Call, end) { Http = context }, requests[0])
             );
-            if (await memory.HoldAsync(context, message, isJson: true))
+            if (await MessageMemoryLimiter.HoldAsync(context, message, isJson: true))
             {
                 context.Response.ContentType = MediaTypes.Json;
                 await WriteLongAsync(context.Response, message);
@@ -82,7 +81,7 @@ internal sealed class JsonGateway(
 
         try
         {
-            memory.HoldParts(context, requests.Count);
+            MessageMemoryLimiter.HoldParts(context, requests.Count);
             context.Response.BeginStream(MediaTypes.Json);
             await RunWithTimeoutAsync(context, end =>
                 interceptor.RunStreamAsync(context, new EtcdCall(request.Call, end), call =>
@@ -223,7 +222,7 @@ internal sealed class JsonGateway(
         where T : new()
     {
         using BodyBuffer body = new();
-        Problem? refused = await bodies.ReadAsync(context, request.IsPublic ? PublicLimit : request.Policy, body)
+        Problem? refused = await BodyReader.ReadAsync(context, request.IsPublic ? PublicLimit : request.Policy, body)
             ?? memory.CheckDecoding(body.Bytes.Span)
             ?? await request.WaitToParseAsync(body.Bytes.Length);
         if (refused is not null)

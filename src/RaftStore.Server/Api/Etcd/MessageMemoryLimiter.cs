@@ -1,8 +1,9 @@
 using System.Buffers.Binary;
+using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http.Features;
-using RaftStore.Cluster.Limits;
+using RaftStore.Cluster.Overload;
 using RaftStore.Etcd;
 using RaftStore.Server.Overload;
 using RaftStore.Server.Requests;
@@ -77,7 +78,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
 
     /// <summary>The memory needed to send items in chunks, in bytes.</summary>
     public static long BytesForChunks(int longestItemBytes) =>
-        (2L * longestItemBytes) + (4 * ResponseMemoryLimiter.ChunkBytes);
+        (2L * longestItemBytes) + (4 * ResponseMemory.ChunkBytes);
 
     /// <summary>Counts the bytes of a gRPC request against the memory budget as they arrive.</summary>
     /// <param name="isPublic">
@@ -89,7 +90,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
         // gRPC has its own size limit for each message.
         BodyReader.RemoveKestrelLimit(context);
         CancellationTokenSource? deadline = isPublic ? new(PublicTimeout, time) : null;
-        return new MeteredRequestBody(budget.Requests, context, context.Request.BodyReader, deadline);
+        return new MeteredRequestBody(context, context.Request.BodyReader, deadline);
     }
 
     /// <summary>Makes the gRPC library read a stream's requests through <see cref="Meter"/>.</summary>
@@ -133,7 +134,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
             type == typeof(WatchRequest) || type == typeof(MemberAddRequest) || type == typeof(MemberUpdateRequest);
         long partBytes = type == typeof(TxnRequest) ? (long)TxnRequest.CountParts(message) * PartBytes : 0;
         long listBytes = hasLists ? message.Length * ListFactor : 0;
-        if (message.Length + partBytes + listBytes > budget.Requests.MaxPermitBytes)
+        if (message.Length + partBytes + listBytes > budget.Transfers.MaxPermitBytes)
         {
             throw EtcdErrors.Of(TooManyParts);
         }
@@ -148,14 +149,14 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
     /// </summary>
     /// <returns>Null, or the error to respond with.</returns>
     public Problem? CheckDecoding(ReadOnlySpan<byte> json) =>
-        (long)json.Count((byte)'{') * PartBytes > budget.Requests.MaxPermitBytes ? TooManyParts : null;
+        (long)json.Count((byte)'{') * PartBytes > budget.Transfers.MaxPermitBytes ? TooManyParts : null;
 
     /// <summary>
     /// Holds the memory for the parts of a JSON request until it ends. A gRPC call is charged before it is decoded.
     /// </summary>
     /// <param name="parts">The number of a transaction's comparisons and operations, or of a stream's messages.</param>
     /// <exception cref="RpcException">The transaction does not fit into the memory budget now.</exception>
-    public void HoldParts(HttpContext? context, int parts)
+    public static void HoldParts(HttpContext? context, int parts)
     {
         long bytes = (long)parts * PartBytes;
         if (bytes <= FreeBytes || context is null || context.Features.Get<ApiRequest>() is { Policy.IsGrpc: true })
@@ -163,7 +164,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
             return;
         }
 
-        if (!new RequestMemory(budget.Requests, context).TryHold(bytes))
+        if (!new RequestMemory(context).TryHold(bytes))
         {
             throw EtcdErrors.TooManyRequests(RequestMemory.NoMemory);
         }
@@ -174,7 +175,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
     /// <param name="isJson">True if the response is sent as JSON.</param>
     /// <returns>True if the response is long enough to be charged to the budget.</returns>
     /// <exception cref="RpcException">The response does not fit into the memory budget now.</exception>
-    public async ValueTask<bool> HoldAsync<T>(HttpContext context, T response, bool isJson)
+    public static async ValueTask<bool> HoldAsync<T>(HttpContext context, T response, bool isJson)
     {
         long heldBytes = SizeOf(response);
         DeferredKeyValueList[] deferred = response is PutResponse ? [] : [.. DeferredKeyValueList.In(response)];
@@ -195,13 +196,13 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
         {
             refused = new Problem(ProblemType.RangeTooLarge, "");
         }
-        else if (heldBytes > ResponseMemoryLimiter.ChunkBytes)
+        else if (heldBytes > ResponseMemory.ChunkBytes)
         {
-            refused = budget.Responses.HoldOrRefuse(context, bytes);
+            refused = context.HoldResponseOrRefuse(bytes);
         }
         else
         {
-            refused = await budget.Responses.HoldAsync(context, bytes);
+            refused = await context.HoldResponseAsync(bytes);
         }
 
         if (refused is not null)
@@ -259,13 +260,14 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
     /// The deadline for receiving the body if the caller may be unauthenticated; otherwise null.
     /// </param>
     internal sealed class MeteredRequestBody(
-        MemoryLimiter requests,
         HttpContext context,
         PipeReader body,
         CancellationTokenSource? publicDeadline
     ) : PipeReader, IRequestBodyPipeFeature, IDisposable
     {
+        [SuppressMessage("Usage", "CA2213", Justification = "The request disposes of it, after its response.")]
         private RequestMemory? _memory;
+
         private long _bufferedBytes;
         private bool _isInMessage;
         private bool _isAborted;
@@ -281,29 +283,25 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
         [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
         public override async ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
         {
-            if (
-                _memory is not null
-                && !_isInMessage
-                && context.Features.Get<ApiRequest>() is { Policy.IsLongRunning: true }
-            )
+            if (!_isInMessage && _memory is not null && ApiRequest.Of(context).Policy.IsLongRunning)
             {
                 // A stream may be silent between its messages, so it must not hold memory then.
-                _memory.Release();
+                _memory.Dispose();
             }
 
-            _memory?.WaitsForClient = true;
             ReadResult read;
             try
             {
-                CancellationToken end = publicDeadline?.Token ?? _memory?.Aborted ?? CancellationToken.None;
+                CancellationToken stalled = _isInMessage ? _memory?.BeginRead(_bufferedBytes) ?? default : default;
+                CancellationToken end = publicDeadline?.Token ?? stalled;
                 using CancellationTokenSource? either = end.CanBeCanceled
                     ? CancellationTokenSource.CreateLinkedTokenSource(end, cancellationToken)
                     : null;
                 read = await body.ReadAsync(either?.Token ?? cancellationToken);
             }
-            catch (OperationCanceledException) when (_memory?.AbortReason is { } reason)
+            catch (OperationCanceledException) when (_memory?.Stall is { } stall)
             {
-                throw EtcdErrors.TooManyRequests(reason);
+                throw EtcdErrors.TooManyRequests(stall);
             }
             catch (Exception left)
                 when (EndsWhenAborted
@@ -316,26 +314,27 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
             }
             finally
             {
-                _memory?.WaitsForClient = false;
+                _memory?.EndRead();
             }
 
+            _bufferedBytes = read.Buffer.Length;
             if (read.Buffer.Length > FreeBytes && publicDeadline is null)
             {
-                _memory ??= new(requests, context);
+                _memory ??= new(context);
                 if (!await _memory.HoldAsync(AnnouncedBytes(read.Buffer)))
                 {
                     throw EtcdErrors.TooManyRequests(RequestMemory.NoMemory);
                 }
             }
 
-            ChargeBuffered(read);
+            Hold(read.Buffer.Length);
             return read;
         }
 
         public override bool TryRead(out ReadResult result)
         {
             bool isThere = body.TryRead(out result);
-            ChargeBuffered(result);
+            Hold(result.Buffer.Length);
             return isThere;
         }
 
@@ -370,7 +369,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
 
             if (bytes > FreeBytes && publicDeadline is null)
             {
-                _memory ??= new(requests, context);
+                _memory ??= new(context);
                 if (!_memory.TryHold(bytes))
                 {
                     throw EtcdErrors.TooManyRequests(RequestMemory.NoMemory);
@@ -389,18 +388,6 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
             return messageBytes > 2L * Kv.HardLimits.MaxValueBytes
                 ? buffer.Length
                 : Math.Max(buffer.Length, ChunkedGrpcResponse.PrefixBytes + messageBytes);
-        }
-
-        private void ChargeBuffered(in ReadResult read)
-        {
-            if (_memory?.AbortReason is { } reason)
-            {
-                throw EtcdErrors.TooManyRequests(reason);
-            }
-
-            Hold(read.Buffer.Length);
-            _memory?.SentBytes += Math.Max(0, read.Buffer.Length - _bufferedBytes);
-            _bufferedBytes = read.Buffer.Length;
         }
     }
 }

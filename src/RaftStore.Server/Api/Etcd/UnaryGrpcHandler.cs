@@ -55,7 +55,7 @@ internal sealed class UnaryGrpcHandler(
             TRequest message = await ReadAsync<TRequest>(context, request, deadline?.Token ?? default);
             interceptor.Check(context, request, message);
             TResponse response = await method(EtcdCall.OfGrpc(context, request, deadline?.Token ?? aborted), message);
-            bool isLong = await memory.HoldAsync(context, response, isJson: false);
+            bool isLong = await MessageMemoryLimiter.HoldAsync(context, response, isJson: false);
             context.Response.ContentType = EtcdErrorFormat.GrpcMediaType;
             if (isLong)
             {
@@ -155,7 +155,7 @@ internal sealed class UnaryGrpcHandler(
         body.Advance(PrefixBytes + encoded.WrittenCount);
 
         // Keep the buffer for this thread's next response, unless it has grown large.
-        _encoded = encoded.Capacity <= ResponseMemoryLimiter.ChunkBytes ? encoded : null;
+        _encoded = encoded.Capacity <= ResponseMemory.ChunkBytes ? encoded : null;
     }
 
     private async ValueTask<T> ReadAsync<T>(HttpContext context, ApiRequest request, CancellationToken deadline)

@@ -7,9 +7,9 @@ using RaftStore.Raft.Membership;
 using RaftStore.Server.Connections;
 using RaftStore.Server.Requests;
 using RaftStore.Server.Responses;
-using RaftStore.Services.Fairness;
 using RaftStore.Services.Health;
 using RaftStore.Services.Memory;
+using RaftStore.Services.Overload;
 using RaftStore.Storage.Encryption;
 
 namespace RaftStore.Server.Api.Http;
@@ -224,7 +224,7 @@ internal sealed class ClusterEndpoints(
         [
             .. fairness
                 .Levels.SelectMany(level =>
-                    level.WaitingClients().Select(one => new QueuedClient(one.Client, level.Name, one.Waiting))
+                    level.WaitingClients().Select(one => new QueuedClient($"{one.Client}", level.Name, one.Waiting))
                 )
                 .OrderByDescending(one => one.Waiting)
                 .Take(MaxQueuedClients),
@@ -266,7 +266,7 @@ internal sealed class ClusterEndpoints(
                 memory.ResidentBytes,
                 memory.LimitBytes,
                 showsTotals ? memory.Parts.ToDictionary() : null,
-                host.Budget.QuotaBytes
+                host.Budget.Shares.Quota
             ),
             DisconnectedPeers = host.DisconnectedPeers.Select(member => member.Name).ToArray() is { Length: > 0 } names
                 ? names

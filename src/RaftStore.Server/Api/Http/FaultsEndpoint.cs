@@ -7,7 +7,7 @@ using RaftStore.Server.Responses;
 namespace RaftStore.Server.Api.Http;
 
 /// <summary><c>/v1/faults</c>: shows, changes and clears the faults injected on this node.</summary>
-internal sealed class FaultsEndpoint(NodeService host, BodyReader bodies, CommonHeaders common)
+internal sealed class FaultsEndpoint(NodeService host, CommonHeaders common)
 {
     private static readonly Problem InjectionIsOff = new(
         ProblemType.NotFound,
@@ -33,7 +33,7 @@ internal sealed class FaultsEndpoint(NodeService host, BodyReader bodies, Common
             return InjectionIsOff;
         }
 
-        (FaultsRequest body, Problem? invalid) = await bodies.ReadJsonAsync<FaultsRequest>(context, request);
+        (FaultsRequest body, Problem? invalid) = await JsonBody.ReadJsonAsync<FaultsRequest>(context, request);
         if (invalid is not null)
         {
             return invalid;

@@ -11,7 +11,7 @@ using static RaftStore.Server.Requests.Parameters;
 namespace RaftStore.Server.Api.Http;
 
 /// <summary>Who changed what, and when; and undo. A moment is a revision, an age or a time.</summary>
-internal sealed class HistoryEndpoints(KvService store, HistoryService history, BodyReader bodies, CommonHeaders common)
+internal sealed class HistoryEndpoints(KvService store, HistoryService history, CommonHeaders common)
 {
     private const int DefaultRevisions = 100;
     private const int DefaultChanges = 10;
@@ -98,9 +98,9 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
                 read,
                 query
             );
-            if (problem is null && page!.LongestBytes > ResponseMemoryLimiter.ChunkBytes)
+            if (problem is null && page!.LongestBytes > ResponseMemory.ChunkBytes)
             {
-                problem = await store.Responses.HoldAsync(context, page.LongestBytes);
+                problem = await context.HoldResponseAsync(page.LongestBytes);
             }
 
             if (problem is null)
@@ -131,7 +131,7 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
         RevertQuery? query = null;
         return KeyQuery.Preview.Check(target)
             ?? ParseRevert(target, To.Of(target), Undo.Of(target), out query)
-            ?? await store.Responses.HoldAsync(context, ResponseMemoryLimiter.ChunkBytes)
+            ?? await context.HoldResponseAsync(ResponseMemory.ChunkBytes)
             ?? Respond(context, await history.PreviewAsync(context.ScanCall(), query!));
     }
 
@@ -143,7 +143,7 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
             return malformed;
         }
 
-        (RevertRequest body, Problem? invalid) = await bodies.ReadJsonAsync<RevertRequest>(context, request);
+        (RevertRequest body, Problem? invalid) = await JsonBody.ReadJsonAsync<RevertRequest>(context, request);
         Moment? to = null;
         if (invalid is not null || (body.To is not null && !Moment.TryParse(body.To, out to)))
         {
@@ -234,7 +234,7 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
             }
         );
         return KvReadHandler.SetStaleness(context.Response, read)
-            ?? await store.Responses.HoldAsync(context, ResponseMemoryLimiter.ChunkBytes)
+            ?? await context.HoldResponseAsync(ResponseMemory.ChunkBytes)
             ?? await respond(read);
     }
 

@@ -5,7 +5,7 @@ using RaftStore.Server.Responses;
 namespace RaftStore.Server.Api.Http;
 
 /// <summary><c>POST /v1/increment</c>: adds to the number in a key.</summary>
-internal sealed class IncrementEndpoint(KvService store, BodyReader bodies, CommonHeaders common)
+internal sealed class IncrementEndpoint(KvService store, CommonHeaders common)
 {
     public void Map(IEndpointRouteBuilder app)
     {
@@ -34,7 +34,7 @@ internal sealed class IncrementEndpoint(KvService store, BodyReader bodies, Comm
             return conditional;
         }
 
-        (IncrementRequest body, Problem? unreadable) = await bodies.ReadJsonAsync<IncrementRequest>(context, request);
+        (IncrementRequest body, Problem? unreadable) = await JsonBody.ReadJsonAsync<IncrementRequest>(context, request);
         if (unreadable is not null)
         {
             return unreadable;

@@ -4,10 +4,10 @@ using RaftStore.Kv.History;
 using RaftStore.Server.Overload;
 using RaftStore.Server.Requests;
 using RaftStore.Server.Responses;
-using RaftStore.Services.Fairness;
 using RaftStore.Services.History;
 using RaftStore.Services.Inspection;
 using RaftStore.Services.Leases;
+using RaftStore.Services.Overload;
 
 namespace RaftStore.Server.Api.Http;
 
@@ -241,7 +241,7 @@ internal sealed class InspectionEndpoints(
 
         // SetStaleness also returns the error of a failed read. Each step runs only if those before it had no error.
         return KvReadHandler.SetStaleness(context.Response, read)
-            ?? await store.Responses.HoldAsync(context, ResponseMemoryLimiter.ChunkBytes)
+            ?? await context.HoldResponseAsync(ResponseMemory.ChunkBytes)
             ?? await respond(Parameters.Prefix.Of(request.Target) ?? [], read);
     }
 }

@@ -44,20 +44,15 @@ internal static class JsonBody
         string pattern,
         JsonHandler<T> handler,
         JsonLimits? limits = null
-    )
-    {
-        BodyReader bodies = routes.ServiceProvider.GetRequiredService<BodyReader>();
-        return routes.MapPost(pattern, async (context, request) =>
+    ) => routes.MapPost(pattern, async (context, request) =>
         {
-            (T body, Problem? malformed) = await bodies.ReadJsonAsync<T>(context, request, limits);
+            (T body, Problem? malformed) = await ReadJsonAsync<T>(context, request, limits);
             return malformed ?? await handler(context, request, body);
         });
-    }
 
     /// <summary>Reads and parses the body of a request.</summary>
     /// <returns>The record, which is only valid if there is no error.</returns>
     public static async ValueTask<(T Body, Problem? Problem)> ReadJsonAsync<T>(
-        this BodyReader bodies,
         HttpContext context,
         ApiRequest request,
         JsonLimits? limits = null
@@ -65,7 +60,7 @@ internal static class JsonBody
     {
         using BodyBuffer buffer = new();
         T body = default!;
-        Problem? problem = await bodies.ReadJsonAsync(context, request.Policy, buffer)
+        Problem? problem = await BodyReader.ReadJsonAsync(context, request.Policy, buffer)
             ?? await request.WaitToParseAsync(buffer.Bytes.Length);
         problem ??= request.Recheck() ?? Parse(buffer.Bytes.Span, out body, limits);
         return (body, problem);

@@ -6,7 +6,7 @@ using RaftStore.Server.Responses;
 namespace RaftStore.Server.Api.Http;
 
 /// <summary><c>/v1/kv</c>: parses a request and passes it on as a read, list or write.</summary>
-internal sealed class KvEndpoints(KvService store, BodyReader bodies, CommonHeaders common)
+internal sealed class KvEndpoints(KvService store, CommonHeaders common)
 {
     private static readonly Problem NoKey = new(
         ProblemType.InvalidKey,
@@ -15,7 +15,7 @@ internal sealed class KvEndpoints(KvService store, BodyReader bodies, CommonHead
 
     private readonly KvReadHandler _reads = new(store, common);
     private readonly KvListHandler _lists = new(store, common);
-    private readonly KvWriteHandler _writes = new(store, bodies, common);
+    private readonly KvWriteHandler _writes = new(store, common);
 
     public void Map(IEndpointRouteBuilder app)
     {

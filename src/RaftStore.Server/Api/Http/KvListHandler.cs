@@ -3,7 +3,7 @@ using RaftStore.Kv.Mvcc;
 using RaftStore.Server.Overload;
 using RaftStore.Server.Requests;
 using RaftStore.Server.Responses;
-using RaftStore.Services.Fairness;
+using RaftStore.Services.Overload;
 
 namespace RaftStore.Server.Api.Http;
 
@@ -130,7 +130,7 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
         writer.Write("}\n"u8);
     }
 
-    private async ValueTask<Problem?> WritePageAsync(
+    private static async ValueTask<Problem?> WritePageAsync(
         HttpContext context,
         KvRequest request,
         RangeCursor items,
@@ -139,10 +139,7 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
     )
     {
         PageBounds page = await items.MeasureAsync(context, MaxPageBytes);
-        if (
-            await store.Responses.HoldAsync(context, ResponseMemoryLimiter.BytesFor(page.LongestBytes, page.Items)) is
-            { } refused
-        )
+        if (await context.HoldResponseAsync(ResponseMemory.BytesFor(page.LongestBytes, page.Items)) is { } refused)
         {
             return refused;
         }
@@ -168,14 +165,13 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
     /// Streams the whole range at one revision. If the reader expires during the stream, the last line reports the
     /// error.
     /// </summary>
-    private async ValueTask<Problem?> StreamAsync(HttpContext context, KvRequest request, RangeCursor items)
+    private static async ValueTask<Problem?> StreamAsync(HttpContext context, KvRequest request, RangeCursor items)
     {
         bool isHead = HttpMethods.IsHead(context.Request.Method);
         PageBounds all = await items.MeasureAsync(context);
         if (
             !isHead
-            && await store.Responses.HoldAsync(context, ResponseMemoryLimiter.BytesFor(all.LongestBytes, all.Items))
-                is { } refused
+            && await context.HoldResponseAsync(ResponseMemory.BytesFor(all.LongestBytes, all.Items)) is { } refused
         )
         {
             return refused;

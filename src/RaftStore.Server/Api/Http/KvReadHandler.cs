@@ -1,5 +1,5 @@
 using System.Runtime.CompilerServices;
-using RaftStore.Cluster.Limits;
+using RaftStore.Cluster.Overload;
 using RaftStore.Kv;
 using RaftStore.Kv.History;
 using RaftStore.Node;
@@ -68,10 +68,7 @@ internal sealed class KvReadHandler(KvService store, CommonHeaders common)
 
         if (valueBytes > MemoryBudget.FreeBytes)
         {
-            Problem? overloaded = await store.Responses.HoldAsync(
-                context,
-                ResponseMemoryLimiter.BytesFor(valueBytes, items: 1)
-            );
+            Problem? overloaded = await context.HoldResponseAsync(ResponseMemory.BytesFor(valueBytes, items: 1));
             if (overloaded is not null)
             {
                 return overloaded;

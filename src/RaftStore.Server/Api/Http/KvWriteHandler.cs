@@ -7,7 +7,7 @@ using RaftStore.Server.Responses;
 namespace RaftStore.Server.Api.Http;
 
 /// <summary>Writes and deletes keys.</summary>
-internal sealed class KvWriteHandler(KvService store, BodyReader bodies, CommonHeaders common)
+internal sealed class KvWriteHandler(KvService store, CommonHeaders common)
 {
     /// <summary>The buffer size for a response with two numbers of up to 20 characters.</summary>
     private const int MaxShortBytes = 64;
@@ -34,7 +34,7 @@ internal sealed class KvWriteHandler(KvService store, BodyReader bodies, CommonH
         ValueTask<ChangeOutcome> writing;
         using (BodyBuffer value = new())
         {
-            if (await bodies.ReadAsync(context, request.Received.Policy, value) is { } badBody)
+            if (await BodyReader.ReadAsync(context, request.Received.Policy, value) is { } badBody)
             {
                 return badBody;
             }

@@ -6,7 +6,7 @@ using RaftStore.Kv;
 using RaftStore.Raft.Log;
 using RaftStore.Server.Overload;
 using RaftStore.Server.Requests;
-using RaftStore.Services.Fairness;
+using RaftStore.Services.Overload;
 
 namespace RaftStore.Server.Api.Http;
 

@@ -9,7 +9,7 @@ namespace RaftStore.Server.Api.Http;
 /// <summary>
 /// <c>/v1/cluster/members</c> and <c>/v1/cluster/transfer</c>: changes members, and transfers leadership.
 /// </summary>
-internal sealed class MembersEndpoint(NodeService host, MemberService members, BodyReader bodies, CommonHeaders common)
+internal sealed class MembersEndpoint(NodeService host, MemberService members, CommonHeaders common)
 {
     private const string MemberPrefix = "/v1/cluster/members/";
 
@@ -60,7 +60,7 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
     private async ValueTask<Problem?> MoveAsync(HttpContext context, ApiRequest request)
     {
         bool force = Parameters.Force.IsSet(request.Target);
-        (UpdateMemberRequest body, Problem? invalid) = await bodies.ReadJsonAsync<UpdateMemberRequest>(
+        (UpdateMemberRequest body, Problem? invalid) = await JsonBody.ReadJsonAsync<UpdateMemberRequest>(
             context,
             request
         );
@@ -112,7 +112,7 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
     private async ValueTask<Problem?> AddAsync(HttpContext context, ApiRequest request, NodeId replaces)
     {
         bool force = Parameters.Force.IsSet(request.Target);
-        (AddMemberRequest body, Problem? invalid) = await bodies.ReadJsonAsync<AddMemberRequest>(context, request);
+        (AddMemberRequest body, Problem? invalid) = await JsonBody.ReadJsonAsync<AddMemberRequest>(context, request);
         return invalid ?? Respond(context, await members.AddOrJoinAsync(request.Call, body, replaces, force));
     }
 

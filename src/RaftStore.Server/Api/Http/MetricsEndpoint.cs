@@ -1,7 +1,7 @@
 using RaftStore.Server.Requests;
 using RaftStore.Server.Responses;
 using RaftStore.Server.Telemetry;
-using RaftStore.Services.Fairness;
+using RaftStore.Services.Overload;
 
 namespace RaftStore.Server.Api.Http;
 

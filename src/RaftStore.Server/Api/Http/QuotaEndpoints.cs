@@ -6,7 +6,7 @@ using RaftStore.Server.Responses;
 namespace RaftStore.Server.Api.Http;
 
 /// <summary><c>/v1/quotas</c>: lists, sets and deletes the quotas of prefixes.</summary>
-internal sealed class QuotaEndpoints(KvService store, Authorizer authorizer, BodyReader bodies, CommonHeaders common)
+internal sealed class QuotaEndpoints(KvService store, Authorizer authorizer, CommonHeaders common)
 {
     /// <summary>
     /// The maximum quota, which is also the maximum of the setting <c>quotaBytes</c>. A JavaScript number can represent
@@ -69,7 +69,7 @@ internal sealed class QuotaEndpoints(KvService store, Authorizer authorizer, Bod
             return malformed;
         }
 
-        (SetQuotaRequest body, Problem? invalid) = await bodies.ReadJsonAsync<SetQuotaRequest>(context, request);
+        (SetQuotaRequest body, Problem? invalid) = await JsonBody.ReadJsonAsync<SetQuotaRequest>(context, request);
         if (invalid is not null)
         {
             return invalid;

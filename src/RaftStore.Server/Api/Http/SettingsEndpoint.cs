@@ -6,13 +6,7 @@ using RaftStore.Services.Members;
 namespace RaftStore.Server.Api.Http;
 
 /// <summary><c>/v1/cluster/settings</c>: shows the cluster's settings, and changes several of them at once.</summary>
-internal sealed class SettingsEndpoint(
-    NodeService host,
-    KvService store,
-    MemberService members,
-    BodyReader bodies,
-    CommonHeaders common
-)
+internal sealed class SettingsEndpoint(NodeService host, KvService store, MemberService members, CommonHeaders common)
 {
     public void Map(IEndpointRouteBuilder app)
     {
@@ -32,7 +26,7 @@ internal sealed class SettingsEndpoint(
 
     private async ValueTask<Problem?> ChangeAsync(HttpContext context, ApiRequest request)
     {
-        (Dictionary<string, JsonElement> body, Problem? invalid) = await bodies.ReadJsonAsync<
+        (Dictionary<string, JsonElement> body, Problem? invalid) = await JsonBody.ReadJsonAsync<
             Dictionary<string, JsonElement>
         >(context, request, SettingsJson.Limits);
         if (invalid is null && body.ContainsKey(SettingsJson.Voters))

@@ -255,6 +255,41 @@ public sealed class LeaseTests
         Assert.Equal(KvStatus.TooManyLeases, loaded.ApplyNext(new GrantLeaseCommand(0, 1000).Encode().Span).Status);
     }
 
+    [Fact]
+    public void Lease_WithAsManyKeysAsARequestMayDelete_TakesNoMoreByAnyRoute()
+    {
+        Apply(StoreWriting.Setting("requestCostMax", 3));
+        Grant(7, 1000);
+        Put("a", LeaseBinding.Of(7));
+        Put("b", LeaseBinding.Of(7));
+        KvOperations two = new();
+        two.Put(new PutCommand("x"u8, "1"u8, lease: LeaseBinding.Of(7)));
+        two.Put(new PutCommand("y"u8, "1"u8, lease: LeaseBinding.Of(7)));
+        AcquireLockCommand claim = new(Bytes.Of("lock"), "me", TtlMs: 0, Waits: false) { Lease = 7 };
+
+        Assert.Equal(KvStatus.LeaseFull, Apply(two.ToTransaction().Encode().Span).Status);
+        Assert.Equal(KvStatus.Done, Put("c", LeaseBinding.Of(7)).Status);
+        Assert.Equal(KvStatus.LeaseFull, Put("d", LeaseBinding.Of(7)).Status);
+        Assert.Equal(KvStatus.LeaseFull, Apply(claim.Encode().Span).Status);
+        Assert.Equal(3, Current().KeyCount);
+    }
+
+    [Fact]
+    public void Lease_AboveALoweredLimit_KeepsItsKeysWritableAndEnds()
+    {
+        Grant(7, 1000);
+        Put("a", LeaseBinding.Of(7));
+        Put("b", LeaseBinding.Of(7));
+        Apply(StoreWriting.Setting("requestCostMax", 1));
+        KvOperations again = new();
+        again.Delete(new DeleteCommand("a"u8));
+        again.Put(new PutCommand("a"u8, "2"u8, lease: LeaseBinding.Of(7)));
+
+        Assert.Equal(KvStatus.Done, Put("b", LeaseBinding.Of(7)).Status);
+        Assert.Equal(KvStatus.Done, Apply(again.ToTransaction().Encode().Span).Status);
+        Assert.Equal(2, Apply(new RevokeLeaseCommand(7).Encode().Span).Deleted);
+    }
+
     private KvResult Apply(ReadOnlySpan<byte> command, long timeMs = 0) =>
         _store.ApplyNext(command, Math.Max(timeMs, _store.Current.ClusterTimeMs));
 

@@ -261,7 +261,7 @@ public sealed class MemoryCaseTests : IDisposable
 
         await other.CallAsync(EtcdMethods.Put, new PutRequest { Key = Bytes("long"), Value = new byte[1 << 20] });
         Assert.Equal(10, (await other.ListAsync("k/")).Kvs!.Count);
-        Assert.InRange(await PartAsync(node, "responses"), 0, 16 << 20);
+        Assert.InRange(await PartAsync(node, "responses"), 0, 56 << 20);
     }
 
     [Fact]

@@ -2,6 +2,7 @@ using Microsoft.AspNetCore.Http;
 using RaftStore.Cluster.Limits;
 using RaftStore.Server.Api;
 using RaftStore.Server.Requests;
+using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Tests.Api;
@@ -15,8 +16,6 @@ public sealed class BodyReaderTests
 
     private static readonly EndpointPolicy Route = new() { BodyLimit = BodyLimits.Json(MaxBytes) };
 
-    private readonly BodyReader _bodies = new(new MemoryBudget(1 << 30, Supervisors.Strict()));
-
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
@@ -26,7 +25,7 @@ public sealed class BodyReaderTests
         new Random(5).NextBytes(sent);
         using BodyBuffer body = new();
 
-        Assert.Null(await _bodies.ReadJsonAsync(Request(sent, isAnnounced), Route, body));
+        Assert.Null(await BodyReader.ReadJsonAsync(Request(sent, isAnnounced), Route, body));
         Assert.True(body.Bytes.Span.SequenceEqual(sent));
     }
 
@@ -37,7 +36,7 @@ public sealed class BodyReaderTests
     {
         using BodyBuffer body = new();
 
-        Problem? problem = await _bodies.ReadJsonAsync(Request(new byte[MaxBytes + 1], isAnnounced), Route, body);
+        Problem? problem = await BodyReader.ReadJsonAsync(Request(new byte[MaxBytes + 1], isAnnounced), Route, body);
 
         Assert.Equal(ProblemType.InvalidRequest, problem?.Type);
         Assert.Contains($"{MaxBytes}", problem!.Detail);
@@ -50,12 +49,13 @@ public sealed class BodyReaderTests
         context.Request.ContentType = "text/plain";
         using BodyBuffer body = new();
 
-        Assert.Equal(ProblemType.UnsupportedMediaType, (await _bodies.ReadJsonAsync(context, Route, body))?.Type);
+        Assert.Equal(ProblemType.UnsupportedMediaType, (await BodyReader.ReadJsonAsync(context, Route, body))?.Type);
     }
 
     private static DefaultHttpContext Request(byte[] body, bool isAnnounced)
     {
         DefaultHttpContext context = new();
+        context.Features.Set(ApiRequest.Of(new ManualRequest().Context));
         context.Request.ContentType = "application/json";
         context.Request.ContentLength = isAnnounced ? body.Length : null;
         context.Request.Body = new MemoryStream(body);

@@ -10,7 +10,7 @@ public sealed class ClientPipeReaderTests
     public void ReadAsync_EndlessRequests_MoveToAnotherThread()
     {
         Pipe pipe = new();
-        ClientPipeReader input = new(pipe.Reader, meter: null, new ActiveClientCounter());
+        ClientPipeReader input = new(pipe.Reader, new ActiveClientCounter());
         int reads = 0;
         int readsHere = 0;
         using ManualResetEventSlim done = new();

@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http;
 using RaftStore.Cluster.Limits;
+using RaftStore.Cluster.Overload;
 using RaftStore.Server.Connections;
 using RaftStore.Server.Tests.Support;
 
@@ -17,7 +18,7 @@ public sealed class ClientSocketOptionsTests
     public async Task WaitingRequest_ClientSendsMoreAndLeaves_Ends(bool resets)
     {
         await using TestServer server = await TestServer.StartReadyAsync(("max-memory", "128MiB"));
-        MemoryLimiter watches = server.Service<MemoryBudget>().Streams;
+        MemoryPool resident = server.Service<MemoryBudget>().Resident;
         using Socket client = new(SocketType.Stream, ProtocolType.Tcp)
         {
             LingerState = new LingerOption(enable: true, seconds: 0),
@@ -25,7 +26,7 @@ public sealed class ClientSocketOptionsTests
         await client.ConnectAsync(server.BaseAddress.Host, server.BaseAddress.Port);
         await client.SendAsync("GET /v1/watch?key=a&progress=10m HTTP/1.1\r\nHost: localhost\r\n\r\n"u8.ToArray());
         await client.ReceiveAsync(new byte[1000]);
-        Assert.NotEqual(0, watches.UsedBytes);
+        Assert.NotEqual(0, resident.ReservedBytes(MemoryUse.Watch));
 
         await client.SendAsync(new byte[25_000]);
         client.Shutdown(SocketShutdown.Send);
@@ -34,7 +35,7 @@ public sealed class ClientSocketOptionsTests
             client.Close();
         }
 
-        await Eventually.HoldsAsync("the watch has ended", () => watches.UsedBytes == 0);
+        await Eventually.HoldsAsync("the watch has ended", () => resident.ReservedBytes(MemoryUse.Watch) == 0);
     }
 
     [Fact]

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using System.Net.Sockets;
+using RaftStore.Cluster.Overload;
 using RaftStore.Server.Connections;
 using RaftStore.Server.Tests.Support;
 
@@ -164,6 +165,16 @@ public sealed class Http2FrameRateLimiterTests
         return frame;
     }
 
-    private bool Take(byte[] bytes, long sentBytes = 0, long nowMs = 0) =>
-        _budget.TryTake(new ReadOnlySequence<byte>(bytes), sentBytes, nowMs);
+    /// <returns>False if the client floods the connection.</returns>
+    private bool Take(byte[] bytes, long sentBytes = 0, long nowMs = 0)
+    {
+        ReadOnlySequence<byte> left = new(bytes);
+        while (!left.IsEmpty)
+        {
+            left = left.Slice(_budget.Take(left, sentBytes, nowMs));
+            Assert.InRange(_budget.NewStreams, 0, HeapGuard.StreamsPerCheck);
+        }
+
+        return !_budget.IsFlood;
+    }
 }

@@ -1,4 +1,5 @@
 using RaftStore.Server.Connections;
+using RaftStore.Server.Overload;
 
 namespace RaftStore.Server.Tests.Connections;
 

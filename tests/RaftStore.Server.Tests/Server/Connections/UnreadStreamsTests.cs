@@ -5,10 +5,11 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Limits;
+using RaftStore.Cluster.Overload;
 using RaftStore.Etcd;
 using RaftStore.Server.Connections;
 using RaftStore.Server.Tests.Support;
-using RaftStore.Services.Tests.Fairness;
+using RaftStore.Services.Tests.Overload;
 
 namespace RaftStore.Server.Tests.Connections;
 
@@ -29,18 +30,13 @@ public sealed class UnreadStreamsTests : IAsyncLifetime
 
     private MemoryBudget Budget => _server.Service<MemoryBudget>();
 
-    private MemoryLimiter[] Limiters =>
-        [Budget.SendBuffers, Budget.Streams, Budget.Responses, Budget.Watches, Budget.Requests];
-
-    private long ChargedBytes => Limiters.Sum(limiter => limiter.UsedBytes);
+    /// <summary>All but the flat prices of the connections.</summary>
+    private long ChargedBytes => Budget.Transfers.UsedBytes + Budget.Resident.ReservedBytes(MemoryUse.Watch);
 
     public async ValueTask InitializeAsync()
     {
         await _server.BecomesReadyAsync();
-        await _server.HasQuotaAsync();
-
-        // The node's own first report would undo the limits that a test sets.
-        Budget.ReportStore(storeBytes: 0, Kv.KvLimits.Default.MaxValueBytes);
+        await _server.SettledBudgetAsync();
         using EtcdCaller etcd = new(_server.BaseAddress);
         await etcd.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Id = FloodRequests.Lease, Ttl = 3600 });
         await Concurrently.RunAsync(Keys, key =>
@@ -82,24 +78,23 @@ public sealed class UnreadStreamsTests : IAsyncLifetime
 
         long heldBytes = client.BodyBytes + (20 * StreamBytes);
         Assert.InRange(chargedBytes, heldBytes, 3 * heldBytes);
-        await Eventually.HoldsAsync("only Kestrel's pool is left", () => ChargedBytes <= ConnectionMemory.StepBytes);
+        await IsReleasedAsync();
         Assert.False(client.IsClosed);
     }
 
     [Fact]
     public async Task ShortResponses_Unread_StayChargedAfterTheirHandlers()
     {
-        // With this many streams, the rounding of permits and Kestrel's pool cannot make up for a missing charge.
+        // With this many streams, rounding cannot make up for a missing charge.
         const int Streams = 400;
         const int BufferBytes = 4 << 10;
-        Budget.SendBuffers.Resize(64 << 20);
         using RawHttp2 client = new(_server.BaseAddress);
 
         await SendAsync(client, Streams, () => new(HttpMethod.Get, new Uri(_server.BaseAddress, "/livez")));
         string completed = $"raftstore_http_requests_total{{route=\"livez\",method=\"GET\",status=\"200\"}} {Streams}";
         await Eventually.HoldsAsync("all handlers have returned", () => _server.HasMetricAsync(completed));
 
-        Assert.InRange(Budget.SendBuffers.UsedBytes, Streams * (StreamBytes + BufferBytes), long.MaxValue);
+        Assert.InRange(ChargedBytes + ConnectionMemory.FreeBytes, Streams * (StreamBytes + BufferBytes), long.MaxValue);
         await client.OpenWindowsAsync();
         await client.ReadUntilAsync(() => client.OpenStreams == 0);
         await IsReleasedAsync();
@@ -113,61 +108,7 @@ public sealed class UnreadStreamsTests : IAsyncLifetime
         await SendAsync(client, 5, () => new(HttpMethod.Get, new Uri(_server.BaseAddress, "/v1/kv?prefix=t/")));
         await client.ReadUntilAsync(() => client.UnansweredStreams == 0);
 
-        Assert.InRange(Budget.Responses.UsedBytes, 5 * (32 << 10), 5 * Keys * ValueBytes);
-    }
-
-    [Fact]
-    public async Task Requests_RefusedBeforeTheirBodies_CloseTheConnectionOnlyIfLeftUnfinished()
-    {
-        // This leaves room for handlers that end late on a busy machine, but not for 600 streams that stay charged.
-        Budget.SendBuffers.Resize(20 * ConnectionMemory.StepBytes);
-        using RawHttp2 client = new(_server.BaseAddress);
-        await client.OpenWindowsAsync();
-        for (int sent = 0; sent < 600; sent++)
-        {
-            await SendRefusedAsync(client);
-            await client.EndBodyAsync();
-        }
-
-        Assert.False(client.IsClosed);
-        Budget.SendBuffers.Resize(6 * ConnectionMemory.StepBytes);
-        await Eventually.HoldsAsync("the connection is closed", async () =>
-        {
-            await SendRefusedAsync(client, count: 200);
-            return client.IsClosed;
-        });
-    }
-
-    [Fact]
-    public async Task Requests_LeftUnfinished_AreReleasedWithoutTheClient()
-    {
-        using RawHttp2 client = new(_server.BaseAddress);
-        await client.OpenWindowsAsync();
-        await Eventually.HoldsAsync("the streams are charged", async () =>
-        {
-            await SendRefusedAsync(client, count: 20);
-            return ChargedBytes > ConnectionMemory.StepBytes;
-        });
-
-        await IsReleasedAsync();
-    }
-
-    [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task Requests_ThatKestrelRejectsItself_AreCharged(bool ends)
-    {
-        using RawHttp2 client = new(_server.BaseAddress);
-
-        await Eventually.HoldsAsync("the streams are charged", async () =>
-        {
-            await client.SendAsync(
-                new(HttpMethod.Connect, _server.BaseAddress) { Content = new StringContent("") },
-                ends
-            );
-            await client.ReadUntilAsync(() => client.OpenStreams == 0);
-            return ChargedBytes > 0;
-        });
+        Assert.InRange(Budget.Transfers.ReservedBytes(MemoryUse.Response), 5 * (32 << 10), 5 * Keys * ValueBytes);
     }
 
     [Fact]
@@ -193,7 +134,7 @@ public sealed class UnreadStreamsTests : IAsyncLifetime
     [Fact]
     public async Task Renewals_WithLittleMemory_AllGetTheirResponses()
     {
-        Budget.SendBuffers.Resize(4 * ConnectionMemory.StepBytes);
+        Budget.Transfers.Resize(4 * ConnectionMemory.StepBytes);
         using EtcdCaller etcd = new(_server.BaseAddress);
         using AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> call = etcd.Open(
             EtcdMethods.LeaseKeepAlive
@@ -241,7 +182,8 @@ public sealed class UnreadStreamsTests : IAsyncLifetime
         using RawHttp2 client = new(_server.BaseAddress);
 
         // With ample memory, every stream that stays open is charged until its client cancels it.
-        Array.ForEach(Limiters, limiter => limiter.Resize(64 << 20));
+        Budget.Resident.Resize(64 << 20);
+        Budget.Transfers.Resize(64 << 20);
         await SendAsync(client, 6, Make);
         await client.ReadUntilAsync(() => client.UnansweredStreams == 0);
         await Eventually.HoldsAsync("the open streams are charged", async () =>
@@ -253,11 +195,9 @@ public sealed class UnreadStreamsTests : IAsyncLifetime
         await IsReleasedAsync();
         Assert.False(client.IsClosed);
 
-        // With little memory, the server ends the streams that do not fit into three shares. The overdraft leaves room
-        // for the refusals.
-        Array.ForEach(Limiters, limiter => limiter.Resize(ShareBytes));
-        Budget.SharedPool.CapacityBytes = 0;
-        Budget.SendBuffers.Resize(ShareBytes, maxPermitBytes: 2 << 20);
+        // With little memory, the server ends the streams that do not fit.
+        Budget.Resident.Resize(Budget.Resident.UsedBytes + ShareBytes);
+        Budget.Transfers.Resize(ShareBytes);
         await SendAsync(client, 48, Make);
         await client.ReadUntilAsync(() => client.OpenStreams * StreamBytes <= 3 * ShareBytes);
         client.Dispose();
@@ -266,23 +206,6 @@ public sealed class UnreadStreamsTests : IAsyncLifetime
         HttpRequestMessage Make() => FloodRequests.Make(_server.BaseAddress, route, method);
     }
 
-    private async Task SendRefusedAsync(RawHttp2 client, int count = 1)
-    {
-        for (int sent = 0; sent < count; sent++)
-        {
-            await client.SendAsync(
-                new(HttpMethod.Post, new Uri(_server.BaseAddress, "/nowhere")) { Content = new StringContent("x") },
-                ends: false
-            );
-        }
-
-        await client.ReadUntilAsync(() => client.OpenStreams == 0);
-    }
-
     private Task IsReleasedAsync() =>
-        Eventually.HoldsAsync(
-            "all memory is released",
-            () => ChargedBytes == 0,
-            () => string.Join(", ", Limiters.Select(limiter => limiter.UsedBytes))
-        );
+        Eventually.HoldsAsync("all memory is released", () => ChargedBytes == 0, () => $"{ChargedBytes} bytes");
 }

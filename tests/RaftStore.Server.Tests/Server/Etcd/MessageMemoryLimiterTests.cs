@@ -3,6 +3,7 @@ using System.Text;
 using Grpc.Core;
 using Microsoft.Extensions.Time.Testing;
 using RaftStore.Cluster.Limits;
+using RaftStore.Cluster.Overload;
 using RaftStore.Etcd;
 using RaftStore.Server.Api.Etcd;
 using RaftStore.Server.Overload;
@@ -22,14 +23,13 @@ public sealed class MessageMemoryLimiterTests
     private readonly MemoryBudget _budget;
     private readonly MessageMemoryLimiter _memory;
 
-    public MessageMemoryLimiterTests() =>
-        _memory = new(_budget = new MemoryBudget(256 << 20, Supervisors.Strict(_time)), _time);
+    public MessageMemoryLimiterTests() => _memory = new(_budget = Budgets.Create(time: _time), _time);
 
     // Defect: these were not counted, and 120 requests for a lease's keys ran a node out of memory.
     [Fact]
     public async Task Responses_BeyondTheLimit_AreRefusedUntilOthersAreRead()
     {
-        _budget.Responses.Resize(3 * Limit);
+        _budget.Transfers.Resize(3 * Limit);
         PutResponse put = new() { PrevKv = new KeyValue { Value = new byte[70_000] } };
         object[] responses =
         [
@@ -40,12 +40,14 @@ public sealed class MessageMemoryLimiterTests
         ];
         foreach (object response in responses)
         {
-            ManualRequest first = new();
-            Assert.True(await _memory.HoldAsync(first.Context, response, isJson: false));
+            ManualRequest first = new(_budget);
+            Assert.True(await MessageMemoryLimiter.HoldAsync(first.Context, response, isJson: false));
             await Assert.ThrowsAsync<RpcException>(async () =>
-                await _memory.HoldAsync(new ManualRequest().Context, response, isJson: false)
+                await MessageMemoryLimiter.HoldAsync(new ManualRequest(_budget).Context, response, isJson: false)
             );
-            Assert.False(await _memory.HoldAsync(new ManualRequest().Context, Response(1000), isJson: false));
+            Assert.False(
+                await MessageMemoryLimiter.HoldAsync(new ManualRequest(_budget).Context, Response(1000), isJson: false)
+            );
             first.End();
         }
     }
@@ -53,25 +55,26 @@ public sealed class MessageMemoryLimiterTests
     [Fact]
     public async Task Response_OfManyParts_NeverWaitsForItsOwnMemory()
     {
-        _budget.Responses.Resize(Limit, maxPermitBytes: 10 * Limit);
-        ManualRequest request = new();
+        _budget.Transfers.Resize(12 * Limit, limitBytes: 12 * Limit, maxPermitBytes: 10 * Limit);
+        ManualRequest request = new(_budget);
         for (int i = 0; i < 100; i++)
         {
-            Assert.Null(
-                await _budget.Responses.HoldAsync(request.Context, Limit / 10).AsTask().WaitAsync(Eventually.Deadline)
-            );
+            Assert.Null(await request.Context.HoldResponseAsync(Limit / 10).AsTask().WaitAsync(Eventually.Deadline));
         }
 
-        Assert.Equal(ProblemType.RangeTooLarge, (await _budget.Responses.HoldAsync(request.Context, 1))?.Type);
+        Assert.Equal(ProblemType.RangeTooLarge, (await request.Context.HoldResponseAsync(1))?.Type);
         request.End();
-        Assert.Equal(0, _budget.Responses.UsedBytes);
+        Assert.Equal(0, _budget.Transfers.UsedBytes);
     }
 
     [Fact]
     public async Task PublicRequest_PastItsOwnDeadline_IsNotWaitedFor()
     {
         using CancellationTokenSource deadline = new();
-        using MessageMemoryLimiter.MeteredRequestBody body = _memory.Meter(new ManualRequest().Context, isPublic: true);
+        using MessageMemoryLimiter.MeteredRequestBody body = _memory.Meter(
+            new ManualRequest(_budget).Context,
+            isPublic: true
+        );
         Task<ReadResult> reading = body.ReadAsync(deadline.Token).AsTask();
 
         await deadline.CancelAsync();
@@ -79,24 +82,24 @@ public sealed class MessageMemoryLimiterTests
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => reading.WaitAsync(Eventually.Deadline));
     }
 
-    // Defect: evicting a request that its client had just cancelled threw on a timer, which ended the process.
+    // Defect: ending a request that its client had just cancelled threw on a timer, which ended the process.
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Requests_ThatNeverArriveWhole_LeaveCapacityForOthers(bool isJustCancelled)
+    public async Task Request_ThatNeverArrivesWhole_IsEnded(bool isJustCancelled)
     {
-        _budget.Requests.Resize(Limit);
-        ManualRequest slow = await ArriveAsync(70_000);
-        Task<ReadResult> rest = slow.Context.Request.BodyReader.ReadAsync().AsTask();
+        ManualRequest slow = new(_budget);
+        await slow.SendAsync(70_000);
+        _memory.LimitRequest(slow.Context);
+        PipeReader body = slow.Context.Request.BodyReader;
+        ReadResult read = await body.ReadAsync();
+        body.AdvanceTo(read.Buffer.Start, read.Buffer.End);
+        Task<ReadResult> rest = body.ReadAsync().AsTask();
         slow.IsAborted = isJustCancelled;
 
-        await ArriveAsync(20_000);
-        Task<ManualRequest> waiting = ArriveAsync(30_000);
-        _time.Advance(TimeSpan.FromMilliseconds(500));
+        _time.Advance(TimeSpan.FromSeconds(5));
 
         await Assert.ThrowsAsync<RpcException>(() => rest.WaitAsync(Eventually.Deadline));
-        slow.End();
-        await waiting;
     }
 
     [Fact]
@@ -110,7 +113,7 @@ public sealed class MessageMemoryLimiterTests
 
         Assert.True((await watch.NextAsync()).Created);
         await Eventually.HoldsAsync("the memory is released", () =>
-            server.Service<MemoryBudget>().Requests.UsedBytes == 0
+            server.Service<MemoryBudget>().Transfers.ReservedBytes(MemoryUse.Request) == 0
         );
     }
 
@@ -175,32 +178,14 @@ public sealed class MessageMemoryLimiterTests
         using EtcdCaller etcd = new(server.BaseAddress);
         PutRequest put = new() { Key = EtcdCaller.Bytes("k"), Value = new byte[100_000] };
         Metadata gzip = [new("grpc-internal-encoding-request", "gzip")];
-        MemoryLimiter memory = server.Service<NodeService>().Budget.Requests;
-        List<MemoryLimiter.Permit> all = [];
-        while (memory.TryAcquire(new object(), 20_000) is { } taken)
-        {
-            all.Add(taken);
-        }
+        MemoryPool memory = (await server.SettledBudgetAsync()).Transfers;
+        Action restore = memory.Exhaust();
 
         Assert.Equal("etcdserver: too many requests", (await etcd.RefusalAsync(EtcdMethods.Put, put, gzip)).Message);
 
-        all.ForEach(permit => permit.Dispose());
+        restore();
         await etcd.CallAsync(EtcdMethods.Put, put, gzip);
         await Eventually.HoldsAsync("the memory is released", () => memory.UsedBytes == 0);
-    }
-
-    [Fact]
-    public void Request_BesideManyConnectionsThatTakeAllTheyCan_GetsMemory()
-    {
-        MemoryLimiter memory = _budget.Requests;
-        object[] greedy = [.. Enumerable.Range(0, 64).Select(_ => new object())];
-        for (int i = 0; i < 2000; i++)
-        {
-            _ = memory.TryAcquire(greedy[i % greedy.Length], 64 << 10);
-        }
-
-        Assert.Null(memory.TryAcquire(greedy[0], 64 << 10));
-        Assert.NotNull(memory.TryAcquire(new object(), 1 << 20));
     }
 
     // Defect: each short range was copied without a charge, however many a transaction had.
@@ -272,7 +257,7 @@ public sealed class MessageMemoryLimiterTests
         EtcdCall call = new(new ServiceCallContext(default, RequiredPermission.Keys), default) { Http = http.Context };
 
         await server.Service<EtcdTxnService>().TxnAsync(call, request);
-        long reservedBytes = http.Context.Features.Get<MemoryLimiter.Permit>()!.Bytes;
+        long reservedBytes = http.Context.Features.Get<MemoryPermit>()!.Bytes;
         http.End();
         TxnResponse sent = await etcd.CallAsync(EtcdMethods.Txn, request);
 
@@ -281,14 +266,4 @@ public sealed class MessageMemoryLimiterTests
     }
 
     private static RangeResponse Response(int bytes) => new() { Kvs = [new KeyValue { Value = new byte[bytes] }] };
-
-    private async Task<ManualRequest> ArriveAsync(int bytes)
-    {
-        ManualRequest request = new();
-        await request.SendAsync(bytes);
-        _memory.LimitRequest(request.Context);
-        ReadResult read = await request.Context.Request.BodyReader.ReadAsync();
-        request.Context.Request.BodyReader.AdvanceTo(read.Buffer.Start, read.Buffer.End);
-        return request;
-    }
 }

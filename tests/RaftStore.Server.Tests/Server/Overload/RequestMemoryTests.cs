@@ -1,7 +1,9 @@
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Time.Testing;
 using RaftStore.Cluster.Limits;
+using RaftStore.Cluster.Overload;
 using RaftStore.Server.Api;
+using RaftStore.Server.Overload;
 using RaftStore.Server.Requests;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Errors;
@@ -16,15 +18,9 @@ public sealed class RequestMemoryTests
     private static readonly EndpointPolicy AnyLength = new() { BodyLimit = _ => default };
 
     private readonly FakeTimeProvider _time = new();
-    private readonly MemoryLimiter _memory;
-    private readonly BodyReader _reader;
+    private readonly MemoryBudget _budget;
 
-    public RequestMemoryTests()
-    {
-        MemoryBudget budget = new(128 << 20, Supervisors.Strict(_time));
-        (_memory = budget.Requests).Resize(4 * BodyBytes);
-        _reader = new BodyReader(budget);
-    }
+    public RequestMemoryTests() => _budget = Budgets.Create(time: _time);
 
     [Theory]
     [InlineData(0, false)]
@@ -55,6 +51,29 @@ public sealed class RequestMemoryTests
         Assert.Equal(ProblemType.RequestTimeout, (await reading.WaitAsync(Eventually.Deadline))?.Type);
     }
 
+    [Theory]
+    [InlineData("own", true)]
+    [InlineData("other", false)]
+    public async Task Value_StalledForAMoment_GivesWayOnlyToItsOwnClient(string waiter, bool givesWay)
+    {
+        (ManualRequest request, Task<Problem?> reading) = await BeginAsync(5000);
+        ClientId own = ApiRequest.Of(request.Context).Memory.Client;
+        ConnectionMemory asking = new(_budget, waiter == "own" ? own : Budgets.Account(waiter));
+        _budget.Transfers.Exhaust();
+        ValueTask<MemoryPermit?> waiting = asking.AcquireAsync(
+            MemoryUse.Request,
+            BodyBytes,
+            Eventually.Deadline,
+            default
+        );
+
+        _time.Advance(TimeSpan.FromMilliseconds(400));
+        await request.SendAsync(0, isLast: true);
+
+        Assert.False(waiting.IsCompleted);
+        Assert.Equal(givesWay ? ProblemType.Overloaded : null, (await reading)?.Type);
+    }
+
     // Defect, found by the fuzzer of conversations: this was logged as an internal error.
     [Fact]
     public async Task Value_AbortedJustAfterARead_CountsAsADisconnect()
@@ -68,38 +87,16 @@ public sealed class RequestMemoryTests
     }
 
     [Fact]
-    public async Task Value_StalledWhileAnotherWaits_IsAbortedAndTheOthersAreNot()
-    {
-        (ManualRequest stalled, Task<Problem?> aborted) = await BeginAsync(5000);
-        (ManualRequest moving, Task<Problem?> slow) = await BeginAsync(5000);
-        (ManualRequest whole, Task<Problem?> arrived) = await BeginAsync(BodyBytes);
-        await whole.SendAsync(0, isLast: true);
-        using MemoryLimiter.Permit? rest = _memory.TryAcquire("other", BodyBytes);
-        (ManualRequest newcomer, Task<Problem?> waiting) = await BeginAsync(BodyBytes);
-        await newcomer.SendAsync(0, isLast: true);
-
-        for (int step = 0; step < 8; step++)
-        {
-            await moving.SendAsync(2000);
-            _time.Advance(TimeSpan.FromMilliseconds(50));
-        }
-
-        Assert.Equal(ProblemType.Overloaded, (await aborted)?.Type);
-        stalled.End();
-        await moving.SendAsync(0, isLast: true);
-        Assert.All(await Task.WhenAll(slow, arrived, waiting), Assert.Null);
-    }
-
-    [Fact]
     public async Task Value_WithoutMemory_IsRefusedUnlessItIsShort()
     {
-        _memory.Resize(0);
+        _budget.Transfers.Exhaust();
 
         (ManualRequest small, Task<Problem?> taken) = await BeginAsync(100);
         await small.SendAsync(100, isLast: true);
 
         Assert.Null(await taken);
         (_, Task<Problem?> refused) = await BeginAsync(5000);
+        Assert.False(refused.IsCompleted);
         _time.Advance(TimeSpan.FromSeconds(1));
         Assert.Equal(ProblemType.Overloaded, (await refused)?.Type);
     }
@@ -113,14 +110,34 @@ public sealed class RequestMemoryTests
         await request.SendAsync(5000, isLast: true);
 
         Assert.Null(await reading);
-        Assert.Equal(heldBytes, _memory.UsedBytes);
+        Assert.Equal(heldBytes, _budget.Transfers.UsedBytes);
         request.End();
-        Assert.Equal(0, _memory.UsedBytes);
+        Assert.Equal(0, _budget.Transfers.UsedBytes);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Response_WaitingForMemory_OutlastsItsTimeoutOnlyIfTheClientReads(bool reads)
+    {
+        ManualRequest request = new(_budget);
+        MemoryPermit earlier = ApiRequest.Of(request.Context).Memory.TryAcquire(MemoryUse.Response, 1000)!;
+        Action restore = _budget.Transfers.Exhaust();
+        Task<Problem?> waiting = request.Context.HoldResponseAsync(1000).AsTask();
+        if (reads)
+        {
+            earlier.Dispose();
+        }
+
+        _time.Advance(TimeSpan.FromSeconds(5));
+        restore();
+
+        Assert.Equal(reads, await waiting.WaitAsync(Eventually.Deadline) is null);
     }
 
     private async Task<(ManualRequest, Task<Problem?>)> BeginAsync(int bytes, bool hasLength = true)
     {
-        ManualRequest request = new();
+        ManualRequest request = new(_budget);
         request.Context.Request.ContentLength = hasLength ? BodyBytes : null;
         await request.SendAsync(bytes);
         return (request, ReadAsync());
@@ -128,7 +145,7 @@ public sealed class RequestMemoryTests
         async Task<Problem?> ReadAsync()
         {
             using BodyBuffer body = new();
-            return await _reader.ReadAsync(request.Context, AnyLength, body);
+            return await BodyReader.ReadAsync(request.Context, AnyLength, body);
         }
     }
 }

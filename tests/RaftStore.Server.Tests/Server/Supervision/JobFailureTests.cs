@@ -8,14 +8,14 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Limits;
+using RaftStore.Cluster.Overload;
 using RaftStore.Cluster.Settings;
 using RaftStore.Etcd;
 using RaftStore.Kv;
-using RaftStore.Node.Fairness;
 using RaftStore.Node.Supervision;
 using RaftStore.Server.Tests.Security;
 using RaftStore.Server.Tests.Support;
-using RaftStore.Services.Fairness;
+using RaftStore.Services.Overload;
 using RaftStore.Services.Watches;
 using RaftStore.Storage.Files;
 using RaftStore.Testing;
@@ -141,7 +141,7 @@ public sealed class JobFailureTests : IDisposable
         await Assert.ThrowsAsync<HttpRequestException>(() => _http.GetAsync("/v1/status"));
         await Assert.ThrowsAsync<HttpRequestException>(() => _http.GetAsync($"http://{server.PeerAddress}"));
         await Eventually.HoldsAsync("the open watch has ended", () =>
-            server.Services.GetRequiredService<MemoryBudget>().Streams.UsedBytes == 0
+            server.Services.GetRequiredService<MemoryBudget>().Resident.ReservedBytes(MemoryUse.Watch) == 0
         );
 
         _failing = [];
@@ -168,7 +168,7 @@ public sealed class JobFailureTests : IDisposable
         Assert.Null(await watch.ReadAsync().WaitAsync(Eventually.Deadline));
         Assert.Equal(StatusCode.Unavailable, (await Assert.ThrowsAsync<RpcException>(idle.NextAsync)).StatusCode);
         await Eventually.HoldsAsync("the memory is released", () =>
-            server.Services.GetRequiredService<MemoryBudget>().Streams.UsedBytes == 0
+            server.Services.GetRequiredService<MemoryBudget>().Resident.ReservedBytes(MemoryUse.Watch) == 0
         );
         _failing = [];
         await etcd.PutAsync("a", "2");
@@ -257,7 +257,7 @@ public sealed class JobFailureTests : IDisposable
 
         Assert.Contains("Unexpected error", (await Assert.ThrowsAsync<RpcException>(watch.NextAsync)).Message);
         await Eventually.HoldsAsync("the memory is released", () =>
-            server.Services.GetRequiredService<MemoryBudget>().Streams.UsedBytes == 0
+            server.Services.GetRequiredService<MemoryBudget>().Resident.ReservedBytes(MemoryUse.Watch) == 0
         );
     }
 
@@ -386,14 +386,16 @@ public sealed class JobFailureTests : IDisposable
         ProgressSubscription watch = progress.Subscribe(new WakeSignal());
         QueuedRequest request = new(
             server.Services.GetRequiredService<FairQueuing>().Levels[0],
-            new RequestFlowId("test", 0),
+            new RequestFlowId(Budgets.Account("test"), 0),
             cost: 1
         );
         await request;
         request.Seats.Release(isSample: false);
-        MemoryLimiter memory = server.Services.GetRequiredService<MemoryBudget>().Requests;
-        List<MemoryLimiter.Permit> permits = [];
-        while (memory.TryAcquire(this, memory.MaxPermitBytes) is { } permit)
+        ConnectionMemory memory = new(server.Services.GetRequiredService<MemoryBudget>(), Budgets.Account("test"));
+        List<MemoryPermit> permits = [];
+        while (
+            await memory.AcquireAsync(MemoryUse.Request, memory.MaxPermitBytes, TimeSpan.Zero, default) is { } permit
+        )
         {
             permits.Add(permit);
         }

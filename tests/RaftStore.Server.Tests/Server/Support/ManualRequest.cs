@@ -1,6 +1,9 @@
 using System.IO.Pipelines;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
+using RaftStore.Cluster.Overload;
+using RaftStore.Server.Requests;
+using RaftStore.Services.Auth;
 
 namespace RaftStore.Server.Tests.Support;
 
@@ -18,8 +21,12 @@ internal sealed class ManualRequest : HttpResponseFeature, IRequestBodyPipeFeatu
         )
     );
 
-    public ManualRequest()
+    /// <param name="budget">Pays for the request, which has an account of its own; null for an ample one.</param>
+    public ManualRequest(MemoryBudget? budget = null)
     {
+        ConnectionMemory memory = new(budget ?? Budgets.Create(), Budgets.Account($"{Guid.NewGuid()}"));
+        EndpointPolicy policy = new() { Permission = RequiredPermission.Keys };
+        Context.Features.Set(new ApiRequest(RequestTarget.Parse("/"), policy) { Memory = memory });
         Context.Features.Set<IHttpResponseFeature>(this);
         Context.Features.Set<IRequestBodyPipeFeature>(this);
     }

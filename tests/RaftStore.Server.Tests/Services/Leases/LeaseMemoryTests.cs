@@ -49,14 +49,14 @@ public sealed class LeaseMemoryTests
         // Encoded, these keys are too short to need a permit. Only their copies need one.
         await AttachAsync(etcd, keys: 120, keyBytes: 3);
         LeaseTimeToLiveRequest request = new() { Id = Lease, Keys = true };
-        List<MemoryLimiter.Permit> all = TakeAllMemory(server);
+        Action restore = (await server.SettledBudgetAsync()).Transfers.Exhaust();
 
         Assert.Equal(
             StatusCode.ResourceExhausted,
             (await etcd.RefusalAsync(EtcdMethods.LeaseTimeToLive, request)).Code
         );
 
-        all.ForEach(permit => permit.Dispose());
+        restore();
         Assert.Equal(120, (await etcd.CallAsync(EtcdMethods.LeaseTimeToLive, request)).Keys!.Count);
     }
 
@@ -71,27 +71,12 @@ public sealed class LeaseMemoryTests
 
     private static async Task OnlyLongListNeedsMemoryAsync(TestServer server, string longList, string shortList)
     {
-        List<MemoryLimiter.Permit> all = TakeAllMemory(server);
+        Action restore = (await server.SettledBudgetAsync()).Transfers.Exhaust();
 
         await ProblemAssert.IsAsync(ProblemType.Overloaded, await server.Client.GetAsync(longList));
         Assert.Equal(HttpStatusCode.OK, (await server.Client.GetAsync(shortList)).StatusCode);
 
-        all.ForEach(permit => permit.Dispose());
+        restore();
         Assert.Equal(HttpStatusCode.OK, (await server.Client.GetAsync(longList)).StatusCode);
-    }
-
-    private static List<MemoryLimiter.Permit> TakeAllMemory(TestServer server)
-    {
-        MemoryLimiter memory = server.Service<NodeService>().Budget.Responses;
-        List<MemoryLimiter.Permit> permits = [];
-        for (long bytes = memory.MaxPermitBytes; bytes > 0; bytes /= 2)
-        {
-            while (memory.TryAcquire(new object(), bytes) is { } permit)
-            {
-                permits.Add(permit);
-            }
-        }
-
-        return permits;
     }
 }

@@ -22,7 +22,7 @@ public sealed class WatchIndexTests
             Assert.Same(same, index.Get(query));
             if (same is null)
             {
-                all.Add(new WatchGroup(query, client: "", after: 0, new WatchBacklog()));
+                all.Add(new WatchGroup(query, client: default, after: 0, new WatchBacklog()));
                 index.Add(all[^1]);
             }
 

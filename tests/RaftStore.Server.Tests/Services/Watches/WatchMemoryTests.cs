@@ -1,6 +1,7 @@
 using System.Net;
 using Grpc.Core;
 using RaftStore.Cluster.Limits;
+using RaftStore.Cluster.Overload;
 using RaftStore.Etcd;
 using RaftStore.Kv;
 using RaftStore.Node.Watches;
@@ -25,11 +26,14 @@ public sealed class WatchMemoryTests : IAsyncLifetime
 
     private MemoryBudget Budget => _server.Service<NodeService>().Budget;
 
+    private long WatchBytes => Budget.Resident.ReservedBytes(MemoryUse.Watch);
+
     private WatchService Watches => _server.Service<WatchService>();
 
     public async ValueTask InitializeAsync()
     {
         _server = await TestServer.StartReadyAsync(("max-memory", "256MiB"));
+        await _server.SettledBudgetAsync();
         _etcd = Own(new EtcdCaller(_server.BaseAddress));
     }
 
@@ -43,21 +47,17 @@ public sealed class WatchMemoryTests : IAsyncLifetime
     public async Task Read_WithoutMemory_TakesOnlySmallChangesAndTheRestLater()
     {
         (WatchStream large, WatchStream small) = (await WatchAsync(Only("large")), await WatchAsync(Only("small")));
-        MemoryLimiter memory = Budget.Responses;
-        MemoryLimiter.Permit[] all =
-        [
-            .. Enumerable.Range(0, 4).Select(_ => memory.TryAcquire(new object(), memory.CapacityBytes / 4)!),
-        ];
+        Action restore = Budget.Transfers.Exhaust();
         await _etcd.PutAsync("large", LongValue);
         await _etcd.PutAsync("small", "v");
 
         Assert.Single(await ReadAsync(small));
         Assert.Empty(await PollAsync(large));
 
-        Array.ForEach(all, permit => permit.Dispose());
-        Assert.Equal(Assert.Single(await ReadAsync(large)).MemoryBytes, memory.UsedBytes);
+        restore();
+        Assert.Equal(Assert.Single(await ReadAsync(large)).MemoryBytes, Budget.Transfers.UsedBytes);
         Assert.Empty(await PollAsync(large));
-        Assert.Equal((0, 0), (memory.UsedBytes, Watches.BacklogBytes));
+        Assert.Equal((0, 0), (Budget.Transfers.UsedBytes, Watches.BacklogBytes));
     }
 
     [Fact]
@@ -66,13 +66,9 @@ public sealed class WatchMemoryTests : IAsyncLifetime
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = _etcd.Open(EtcdMethods.Watch);
         await CreateAsync(stream, "large");
         await CreateAsync(stream, "small");
-        long bytes = Budget.Streams.UsedBytes;
+        long bytes = WatchBytes;
         await CreateAsync(stream, "large");
-        MemoryLimiter memory = Budget.Responses;
-        MemoryLimiter.Permit[] all =
-        [
-            .. Enumerable.Range(0, 4).Select(_ => memory.TryAcquire(new object(), memory.CapacityBytes / 4)!),
-        ];
+        Action restore = Budget.Transfers.Exhaust();
         await _etcd.PutAsync("large", LongValue);
         await _etcd.PutAsync("small", "v");
         Assert.Equal(1, (await stream.NextAsync()).WatchId);
@@ -80,15 +76,15 @@ public sealed class WatchMemoryTests : IAsyncLifetime
         await stream.RequestStream.WriteAsync(new WatchRequest { CancelRequest = new() { WatchId = 2 } });
 
         Assert.True((await stream.NextAsync()).Canceled);
-        await Eventually.HoldsAsync("the watch is released", () => Budget.Streams.UsedBytes == bytes);
-        Array.ForEach(all, permit => permit.Dispose());
+        await Eventually.HoldsAsync("the watch is released", () => WatchBytes == bytes);
+        restore();
         Assert.True(await stream.NextAsync() is { WatchId: 0, Events.Count: 1 });
     }
 
     [Fact]
     public async Task Stream_OfManyWatchesThatIsNotRead_StaysWithinTheBacklogAndMissesNothing()
     {
-        // Each value counts twice, so these are 15 MiB for a backlog of 6.6 MiB.
+        // Each value counts twice, so these are 15 MiB for a backlog of 4 MiB.
         const int Keys = 40;
         WatchStream other = await WatchAsync(Only("last"));
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> paused = Own(new EtcdCaller(_server.BaseAddress))
@@ -107,8 +103,8 @@ public sealed class WatchMemoryTests : IAsyncLifetime
         Assert.Single(await ReadAsync(other));
 
         // The messages that the client has not read are still in the backlog, which counts them.
-        Assert.InRange(Watches.BacklogBytes, 1 << 20, Budget.WatchBacklogBytes + (1 << 20));
-        Assert.InRange(Budget.Responses.UsedBytes, 0, 1 << 20);
+        Assert.InRange(Watches.BacklogBytes, 1 << 20, Budget.Shares.WatchBacklog + (1 << 20));
+        Assert.InRange(Budget.Transfers.ReservedBytes(MemoryUse.Response), 0, 1 << 20);
         List<string> keys = await paused
             .ResponseStream.ReadAllAsync()
             .Take(Keys)
@@ -137,15 +133,12 @@ public sealed class WatchMemoryTests : IAsyncLifetime
     {
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> open = _etcd.Open(EtcdMethods.Watch);
         Assert.False((await CreateAsync(open, "k")).Canceled);
-        Assert.InRange(Budget.Streams.UsedBytes, 14 << 10, 24 << 10);
-        List<MemoryLimiter.Permit> share = [];
-        while (Budget.Streams.TryAcquire(ClientId.OfAddress(IPAddress.Loopback), 1 << 10) is { } permit)
-        {
-            share.Add(permit);
-        }
+        Assert.InRange(WatchBytes, 14 << 10, 24 << 10);
+        ConnectionMemory sibling = new(Budget, ClientId.OfAddress(IPAddress.Loopback));
+        sibling.Open(Budget.Resident.CapacityBytes / 16 * 15);
 
         Assert.Contains(
-            $"{Budget.Streams.UsedBytes >> 10} KiB (--max-memory)",
+            $"{Budget.Resident.UsedBytes >> 10} KiB (--max-memory)",
             (await CreateAsync(open, "more")).CancelReason
         );
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> more = Own(new EtcdCaller(_server.BaseAddress))
@@ -168,10 +161,10 @@ public sealed class WatchMemoryTests : IAsyncLifetime
         await _etcd.PutAsync("k", "v");
         Assert.Single((await open.NextAsync()).Events!);
 
-        share.ForEach(permit => permit.Dispose());
+        sibling.Close();
         Assert.False((await CreateAsync(open, "more")).Canceled);
         open.Dispose();
-        await Eventually.HoldsAsync("the permits are released", () => Budget.Streams.UsedBytes == 0);
+        await Eventually.HoldsAsync("the permits are released", () => WatchBytes == 0);
     }
 
     private static WatchQuery Only(string key) => new(KvRange.Only(Bytes(key)));

@@ -6,7 +6,7 @@ using RaftStore.Services.Accounts;
 namespace RaftStore.Server.Api.Http.Auth;
 
 /// <summary><c>/v1/auth</c>: users, roles and tokens, and whether authentication is enabled.</summary>
-internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonHeaders common)
+internal sealed class AuthEndpoints(AuthService auth, CommonHeaders common)
 {
     private static Problem NoUser(string name) => new(ProblemType.UserNotFound, $"There is no user '{name}'.");
 
@@ -123,7 +123,7 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
     private async ValueTask<Problem?> PutUserAsync(HttpContext context, ApiRequest request)
     {
         // Check the request before the name, or its errors would reveal which names exist.
-        (PutUserRequest body, Problem? invalid) = await bodies.ReadJsonAsync<PutUserRequest>(context, request);
+        (PutUserRequest body, Problem? invalid) = await JsonBody.ReadJsonAsync<PutUserRequest>(context, request);
         if ((EntityTags.TryParseForWrite(context.Request.Headers, out KvCondition condition) ?? invalid) is { } refused)
         {
             return refused;
@@ -192,7 +192,7 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
             return new Problem(ProblemType.AuthConflict, "The role 'root' may do everything and cannot be changed.");
         }
 
-        (PutRoleRequest body, Problem? invalid) = await bodies.ReadJsonAsync<PutRoleRequest>(context, request);
+        (PutRoleRequest body, Problem? invalid) = await JsonBody.ReadJsonAsync<PutRoleRequest>(context, request);
         AuthRole changed = null!;
         return invalid
             ?? AuthJson.Validate(body, name, out changed)

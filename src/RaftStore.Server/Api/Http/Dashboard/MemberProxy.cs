@@ -21,7 +21,6 @@ namespace RaftStore.Server.Api.Http.Dashboard;
 internal sealed class MemberProxy(
     NodeService node,
     Authorizer permissions,
-    BodyReader bodies,
     CommonHeaders common,
     ServerSettings settings
 ) : IDisposable
@@ -111,7 +110,7 @@ internal sealed class MemberProxy(
         if (HttpMethods.IsPost(method))
         {
             using BodyBuffer body = new();
-            if (await bodies.ReadJsonAsync(context, request.Policy, body) is { } unreadable)
+            if (await BodyReader.ReadJsonAsync(context, request.Policy, body) is { } unreadable)
             {
                 return unreadable;
             }

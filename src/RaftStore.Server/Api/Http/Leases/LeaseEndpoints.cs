@@ -256,15 +256,15 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, Commo
     /// <param name="itemBytes">The size of each item of the response.</param>
     /// <param name="keptBytes">The memory to charge if the response is long.</param>
     /// <returns>Null, or the error to respond with.</returns>
-    private Problem? HoldIfLong(HttpContext context, IEnumerable<int> itemBytes, long keptBytes)
+    private static Problem? HoldIfLong(HttpContext context, IEnumerable<int> itemBytes, long keptBytes)
     {
         long responseBytes = 0;
         foreach (int bytes in itemBytes)
         {
             responseBytes += bytes;
-            if (responseBytes > ResponseMemoryLimiter.ChunkBytes)
+            if (responseBytes > ResponseMemory.ChunkBytes)
             {
-                return store.Responses.HoldOrRefuse(context, Math.Min(keptBytes, store.Responses.MaxPermitBytes));
+                return context.HoldResponseOrRefuse(Math.Min(keptBytes, ApiRequest.Of(context).Memory.MaxPermitBytes));
             }
         }
 

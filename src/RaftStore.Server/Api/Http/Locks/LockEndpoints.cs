@@ -11,7 +11,7 @@ namespace RaftStore.Server.Api.Http.Locks;
 /// A claim is a caller's place in a lock's queue. A POST normally waits until its claim holds the lock. A detached POST
 /// only joins the queue, and the caller then waits with GET requests that name the claim's lease.
 /// </remarks>
-internal sealed class LockEndpoints(LockService locks, KvService store, BodyReader bodies, CommonHeaders common)
+internal sealed class LockEndpoints(LockService locks, KvService store, CommonHeaders common)
 {
     private const string Prefix = "/v1/locks/";
     private const long DefaultPollMs = 30_000;
@@ -73,7 +73,7 @@ internal sealed class LockEndpoints(LockService locks, KvService store, BodyRead
             return malformed;
         }
 
-        (AcquireLockRequest body, Problem? unreadable) = await bodies.ReadJsonAsync<AcquireLockRequest>(
+        (AcquireLockRequest body, Problem? unreadable) = await JsonBody.ReadJsonAsync<AcquireLockRequest>(
             context,
             request
         );

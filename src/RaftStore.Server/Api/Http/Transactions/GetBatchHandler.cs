@@ -27,10 +27,7 @@ internal sealed class GetBatchHandler(KvService store, CommonHeaders common)
     /// <returns>The keys; null for any other body.</returns>
     public static List<ReadOnlyMemory<byte>>? ParseKeys(ReadOnlySpan<byte> json)
     {
-        if (
-            json.Length > ResponseMemoryLimiter.ChunkBytes
-            || !TrySkip(ref json, "{\"success\":[{\"get\":{\"key\":\""u8)
-        )
+        if (json.Length > ResponseMemory.ChunkBytes || !TrySkip(ref json, "{\"success\":[{\"get\":{\"key\":\""u8))
         {
             return null;
         }
@@ -88,10 +85,7 @@ internal sealed class GetBatchHandler(KvService store, CommonHeaders common)
                 return (IsFinished: false, Problem: null);
             }
 
-            if (
-                heldBytes > ResponseMemoryLimiter.ChunkBytes
-                && store.Responses.HoldOrRefuse(context, heldBytes) is { } overloaded
-            )
+            if (heldBytes > ResponseMemory.ChunkBytes && context.HoldResponseOrRefuse(heldBytes) is { } overloaded)
             {
                 return (true, overloaded);
             }

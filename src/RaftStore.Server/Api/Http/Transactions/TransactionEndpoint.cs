@@ -7,7 +7,7 @@ using RaftStore.Server.Responses;
 namespace RaftStore.Server.Api.Http.Transactions;
 
 /// <summary><c>POST /v1/txn</c>: atomically evaluates the comparisons and runs the success or failure branch.</summary>
-internal sealed class TransactionEndpoint(KvService store, BodyReader bodies, CommonHeaders common)
+internal sealed class TransactionEndpoint(KvService store, CommonHeaders common)
 {
     private readonly GetBatchHandler _gets = new(store, common);
 
@@ -36,7 +36,7 @@ internal sealed class TransactionEndpoint(KvService store, BodyReader bodies, Co
         Problem? invalid;
         using (BodyBuffer buffer = new())
         {
-            invalid = await bodies.ReadJsonAsync(context, request.Policy, buffer);
+            invalid = await BodyReader.ReadJsonAsync(context, request.Policy, buffer);
             invalid ??= await request.WaitToParseAsync(buffer.Bytes.Length);
             if (invalid is null && GetBatchHandler.ParseKeys(buffer.Bytes.Span) is { } keys)
             {
@@ -77,7 +77,7 @@ internal sealed class TransactionEndpoint(KvService store, BodyReader bodies, Co
         if (result.Deferred is { } query)
         {
             PageBounds items = await reader.Read(query).MeasureAsync(context);
-            return ResponseMemoryLimiter.BytesFor(items.LongestBytes, items.Items);
+            return ResponseMemory.BytesFor(items.LongestBytes, items.Items);
         }
 
         long bytes = 0;
@@ -90,18 +90,17 @@ internal sealed class TransactionEndpoint(KvService store, BodyReader bodies, Co
     }
 
     /// <summary>Reserves the memory for the response before the response begins.</summary>
-    private async ValueTask<Problem?> HoldMemoryAsync(HttpContext context, ChangeOutcome outcome, bool onlyReads)
+    private static async ValueTask<Problem?> HoldMemoryAsync(HttpContext context, ChangeOutcome outcome, bool onlyReads)
     {
         Problem? problem;
         try
         {
             long heldBytes = outcome.Result.EncodedBytes;
-            problem =
-                heldBytes > ResponseMemoryLimiter.ChunkBytes ? store.Responses.HoldOrRefuse(context, heldBytes) : null;
+            problem = heldBytes > ResponseMemory.ChunkBytes ? context.HoldResponseOrRefuse(heldBytes) : null;
             if (problem is null && outcome.Reader is { } reader)
             {
                 long bytes = await BytesToSendAsync(context, outcome.Result, reader);
-                problem = await store.Responses.HoldAsync(context, bytes);
+                problem = await context.HoldResponseAsync(bytes);
             }
         }
         catch (RevisionCompactedException lost)

@@ -2,7 +2,7 @@ using RaftStore.Contracts;
 using RaftStore.Kv;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Server.Overload;
-using RaftStore.Services.Fairness;
+using RaftStore.Services.Overload;
 
 namespace RaftStore.Server.Api.Http.Transactions;
 

@@ -2,7 +2,6 @@ using Microsoft.Extensions.Primitives;
 using RaftStore.Contracts;
 using RaftStore.Kv;
 using RaftStore.Node.Watches;
-using RaftStore.Server.Overload;
 using RaftStore.Server.Requests;
 using RaftStore.Server.Responses;
 using RaftStore.Services.Watches;
@@ -74,7 +73,6 @@ internal sealed class WatchEndpoint(NodeService host, WatchService watches, Comm
                 context.RequestAborted,
                 host.Stopping
             );
-            stream.Owner.MemoryOwner = ResponseMemoryLimiter.OwnerOf(context);
             common.Apply(context.Response);
             context.Response.BeginStream("text/event-stream");
             context.Response.Headers.CacheControl = "no-store";

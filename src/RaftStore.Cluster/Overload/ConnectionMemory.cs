@@ -1,0 +1,171 @@
+namespace RaftStore.Cluster.Overload;
+
+/// <summary>
+/// What one connection holds in both pools, and the client that pays for it. Code that is about to hold memory acquires
+/// a permit first. Streams and buffers are only counted. Thread-safe.
+/// </summary>
+internal sealed class ConnectionMemory
+{
+    /// <summary>This much is not counted, so that a connection can always have a short request.</summary>
+    public const int FreeBytes = 32 << 10;
+
+    /// <summary>The pool learns of streams and buffers in steps of this size, so few of them take its lock.</summary>
+    public const int StepBytes = 64 << 10;
+
+    private readonly MemoryBudget _budget;
+    private readonly Action _abort;
+    private readonly MemoryHolding _resident;
+    private readonly MemoryHolding _transfers;
+    private readonly MemoryPermit _price;
+    private long _countedBytes;
+    private volatile bool _isClosed;
+
+    /// <summary>Creates a connection that holds nothing yet.</summary>
+    /// <param name="abort">Ends the connection and its requests. It is called under a lock, and must not block.</param>
+    public ConnectionMemory(MemoryBudget budget, ClientId client, Action? abort = null)
+    {
+        _budget = budget;
+        _abort = abort ?? (() => { });
+        _resident = new MemoryHolding(budget.Resident, this);
+        _transfers = new MemoryHolding(budget.Transfers, this);
+        _price = NewPermit(MemoryUse.Connection);
+        Client = client;
+    }
+
+    /// <summary>The last account that used the connection, or else the connection's address.</summary>
+    public ClientId Client { get; private set; }
+
+    /// <summary>True once this node has cut the connection off. It gets no more permits then.</summary>
+    public bool IsEvicted { get; private set; }
+
+    /// <summary>True while the connection counts for its client.</summary>
+    public bool HoldsMemory => _resident.Bytes > 0 || _transfers.Bytes > 0;
+
+    /// <summary>The largest request or response, in bytes.</summary>
+    public long MaxPermitBytes => _budget.Transfers.MaxPermitBytes;
+
+    /// <summary>How often a request or a response has released memory. It grows while the client keeps reading.</summary>
+    public long Releases => _transfers.Releases;
+
+    /// <summary>True if this connection, or another one of its client, waits for memory.</summary>
+    public bool IsClientWaiting => _budget.Transfers.HasWaiterOf(Client);
+
+    public Supervisor Supervisor => _budget.Clients.Supervisor;
+
+    /// <summary>The HTTP/2 streams that the connection has opened lately.</summary>
+    public RecentCount RecentStreams { get; } = new();
+
+    /// <summary>What the pool must know of the streams and buffers: whole steps, beyond the free bytes.</summary>
+    private long MeasuredBytes => _isClosed ? 0 : RoundUp(Volatile.Read(ref _countedBytes));
+
+    public MemoryHolding HoldingIn(MemoryPool pool) => pool == _budget.Resident ? _resident : _transfers;
+
+    /// <summary>Charges the connection's flat price, until <see cref="Close"/>.</summary>
+    public void Open(long priceBytes) => _budget.Resident.Charge(_price, priceBytes);
+
+    /// <summary>Releases the flat price, the streams and the buffers. Permits last until their requests end.</summary>
+    public void Close()
+    {
+        _isClosed = true;
+        _price.Dispose();
+        Count(0);
+    }
+
+    /// <summary>
+    /// Records who sends a request. An account stays on record, or it could get a second share of memory by leaving out
+    /// its credentials.
+    /// </summary>
+    public void NoteClient(ClientId client)
+    {
+        if (client.HasLogin && client.Account != Client.Account)
+        {
+            Reassign(() => Client = client);
+        }
+    }
+
+    /// <summary>Cuts the connection off, because its memory is needed.</summary>
+    public void Evict()
+    {
+        lock (_budget.Clients.Gate)
+        {
+            if (!IsEvicted)
+            {
+                Reassign(() => IsEvicted = true);
+                _abort();
+            }
+        }
+    }
+
+    /// <summary>Creates a permit without bytes.</summary>
+    public MemoryPermit NewPermit(MemoryUse use) =>
+        new(use is MemoryUse.Connection or MemoryUse.Watch ? _resident : _transfers, use);
+
+    /// <summary>Acquires a permit if there is room now; otherwise returns null.</summary>
+    /// <param name="mayEvict">See <see cref="MemoryPool.TryGrow"/>.</param>
+    public MemoryPermit? TryAcquire(MemoryUse use, long bytes, bool mayEvict = true)
+    {
+        MemoryPermit permit = NewPermit(use);
+        return permit.TryGrowTo(bytes, mayEvict) ? permit : null;
+    }
+
+    /// <summary>Waits for a permit for a request or a response.</summary>
+    /// <returns>Null on timeout, or if the size exceeds <see cref="MaxPermitBytes"/>.</returns>
+    /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
+    public async ValueTask<MemoryPermit?> AcquireAsync(
+        MemoryUse use,
+        long bytes,
+        TimeSpan timeout,
+        CancellationToken cancellationToken
+    )
+    {
+        MemoryPermit permit = NewPermit(use);
+        return await permit.GrowToAsync(bytes, timeout, cancellationToken) ? permit : null;
+    }
+
+    /// <summary>Counts new work, such as a stream, if there is room. Release it with <see cref="Count"/>.</summary>
+    public bool TryCount(long bytes)
+    {
+        long missingBytes = RoundUp(Volatile.Read(ref _countedBytes) + bytes) - _transfers.Bytes;
+        if (missingBytes > 0 && !_budget.Transfers.Admits(_transfers, missingBytes))
+        {
+            return false;
+        }
+
+        Count(bytes);
+        return true;
+    }
+
+    /// <summary>Counts memory that exists already. Negative bytes are released.</summary>
+    public void Count(long bytes)
+    {
+        Interlocked.Add(ref _countedBytes, bytes);
+
+        // Check again afterwards, because another thread may have counted meanwhile, and compared with the old value.
+        while (MeasuredBytes != _transfers.MeasuredBytes)
+        {
+            _budget.Transfers.SetMeasured(_transfers, MeasuredBytes);
+        }
+    }
+
+    private static long RoundUp(long countedBytes) =>
+        (Math.Max(0, countedBytes - FreeBytes) + StepBytes - 1) / StepBytes * StepBytes;
+
+    /// <summary>Changes who pays for the connection, and moves its bytes there.</summary>
+    private void Reassign(Action change)
+    {
+        lock (_budget.Clients.Gate)
+        {
+            _budget.Resident.Count(_resident, -_resident.Bytes);
+            _budget.Transfers.Count(_transfers, -_transfers.Bytes);
+            if (_budget.Clients.Find(Client) is { } previous)
+            {
+                previous.Connections.Remove(this);
+                _budget.Clients.ForgetIfUnused(previous);
+            }
+
+            change();
+            _budget.Resident.Count(_resident, _resident.Bytes);
+            _budget.Transfers.Count(_transfers, _transfers.Bytes);
+        }
+    }
+}

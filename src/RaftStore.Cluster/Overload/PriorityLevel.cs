@@ -1,0 +1,305 @@
+namespace RaftStore.Cluster.Overload;
+
+/// <summary>The load of a <see cref="PriorityLevel"/>.</summary>
+/// <param name="Seats">The current limit.</param>
+/// <param name="UsedSeats">The seats in use, including reserve seats.</param>
+/// <param name="Waiting">The number of queued requests.</param>
+/// <param name="Queued">How many requests have been queued so far.</param>
+/// <param name="Rejected">How many queued requests have been rejected so far.</param>
+/// <param name="Waited">The total time that requests have spent in the queue.</param>
+internal readonly record struct PriorityLevelStats(
+    long Seats,
+    long UsedSeats,
+    int Waiting,
+    long Queued,
+    long Rejected,
+    TimeSpan Waited
+)
+{
+    /// <summary>Adds all figures of another level but its limit.</summary>
+    public PriorityLevelStats Plus(PriorityLevelStats other) =>
+        new(
+            Seats,
+            UsedSeats + other.UsedSeats,
+            Waiting + other.Waiting,
+            Queued + other.Queued,
+            Rejected + other.Rejected,
+            Waited + other.Waited
+        );
+}
+
+/// <summary>
+/// Limits the concurrency of one kind of work. The limit is counted in seats (concurrency slots), and each running
+/// request holds one or more seats. Requests over the limit wait in a <see cref="FairQueue"/>. A request can start as
+/// soon as one seat is free, even if the request needs several seats. While the queue is empty, starting and finishing
+/// a request needs no lock and no allocation. Thread-safe.
+/// </summary>
+/// <remarks>
+/// Writes release their seats all at once when their group commit completes, so even the first queued request could
+/// wait almost a whole commit. To avoid that wait, a cheap request at the head of the queue may use a small reserve of
+/// seats above the concurrency limit. The FQ-CoDel packet scheduler (RFC 8290) gives a similar priority to senders with
+/// little traffic. A level for long work belongs to one client (<see cref="Owner"/>). It has no reserve, and starts
+/// nothing while that client must wait for its debt.
+/// </remarks>
+internal sealed class PriorityLevel : IDisposable
+{
+    /// <summary>How often waiting requests are checked for timeouts.</summary>
+    private static readonly TimeSpan SweepInterval = TimeSpan.FromMilliseconds(50);
+
+    private readonly Lock _gate = new();
+    private readonly FairQueue _fairQueue = new();
+    private readonly AdaptiveLimit _limit;
+    private readonly TimeProvider _time;
+    private readonly ITimer _sweeper;
+    private readonly long _startedTimestamp;
+    private readonly long _startedUs;
+
+    // The seats in use within the limit, and in the reserve above it.
+    private long _usedSeats;
+    private long _usedReserve;
+
+    // A copy of the queue's length that can be read without the lock.
+    private int _waiting;
+    private bool _isSweeping;
+    private long _slowUntilUs;
+    private (long Queued, long Rejected, long WaitedUs) _totals;
+
+    /// <summary>Creates an idle level.</summary>
+    /// <param name="name">The name in metrics and messages.</param>
+    /// <param name="limit">The number of seats.</param>
+    /// <param name="supervisor">Runs the timers. Its clock affects only scheduling, never correctness.</param>
+    public PriorityLevel(string name, AdaptiveLimit limit, Supervisor supervisor)
+    {
+        Name = name;
+        Supervisor = supervisor;
+        _limit = limit;
+        _time = supervisor.Time;
+        _startedTimestamp = _time.GetTimestamp();
+        _startedUs = _time.GetUtcNow().ToUnixTimeMilliseconds() * 1000;
+        _sweeper = supervisor.StartTimer(Job.QueueSweep, Sweep, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+    }
+
+    /// <summary>The name in metrics and messages.</summary>
+    public string Name { get; }
+
+    /// <summary>
+    /// The maximum number of waiting requests. This limit has the same default value as
+    /// <see cref="Node.NodeOptions.MaxWaiters"/>.
+    /// </summary>
+    public int MaxWaiting { get; init; } = 100_000;
+
+    /// <summary>The client whose long work this level runs; null if all clients share the level.</summary>
+    public ClientLoad? Owner { get; init; }
+
+    /// <summary>True if a new request need not wait.</summary>
+    public bool HasFreeSeat =>
+        Volatile.Read(ref _waiting) == 0 && Volatile.Read(ref _usedSeats) < Limit && DebtWait == TimeSpan.Zero;
+
+    /// <summary>True if a request has missed the latency target within the last second.</summary>
+    public bool IsSlow => NowUs < Volatile.Read(ref _slowUntilUs);
+
+    /// <summary>The number of seats.</summary>
+    public long Limit => _limit.Seats;
+
+    /// <summary>The number of extra seats for cheap requests: an eighth of the concurrency limit.</summary>
+    public long ReserveSeats => Owner is null ? Limit / 8 : 0;
+
+    /// <summary>The current load, and the totals since the start.</summary>
+    public PriorityLevelStats Load
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return new(
+                    Limit,
+                    _usedSeats + _usedReserve,
+                    _fairQueue.Count,
+                    _totals.Queued,
+                    _totals.Rejected,
+                    TimeSpan.FromMicroseconds(_totals.WaitedUs)
+                );
+            }
+        }
+    }
+
+    public Supervisor Supervisor { get; }
+
+    public bool IsIdle => Volatile.Read(ref _usedSeats) == 0 && Volatile.Read(ref _waiting) == 0;
+
+    /// <summary>Resumes a dispatched or rejected request.</summary>
+    public Action<QueuedRequest> Resume { get; init; } = static request => request.Schedule();
+
+    /// <summary>The current time on a monotonic clock, in microseconds since approximately 1970.</summary>
+    public long NowUs => _startedUs + (_time.GetElapsedTime(_startedTimestamp).Ticks / TimeSpan.TicksPerMicrosecond);
+
+    private TimeSpan DebtWait => Owner?.Wait ?? TimeSpan.Zero;
+
+    /// <summary>
+    /// Takes seats without waiting. If no seat is free, the caller should await a <see cref="QueuedRequest"/> instead.
+    /// </summary>
+    /// <remarks>
+    /// Concurrent calls may all succeed and together exceed the concurrency limit. A small excess is harmless, because
+    /// the concurrency limit is approximate.
+    /// </remarks>
+    public bool TryTake(long cost, out ConcurrencyPermit seats)
+    {
+        bool isFree = HasFreeSeat;
+        seats = isFree ? Take(cost, NowUs) : default;
+        return isFree;
+    }
+
+    /// <summary>How many requests of each client are waiting.</summary>
+    public (ClientId Client, int Waiting)[] WaitingClients()
+    {
+        lock (_gate)
+        {
+            return [.. _fairQueue.Clients];
+        }
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => _sweeper.Dispose();
+
+    public void Enqueue(QueuedRequest request)
+    {
+        lock (_gate)
+        {
+            request.ArrivedUs = NowUs;
+            _fairQueue.Enqueue(request);
+            _totals.Queued++;
+
+            // A request that would be served next, and is cheap enough to fit in the reserve, starts at once.
+            if (_fairQueue.Next == request && Volatile.Read(ref _usedReserve) + request.Cost <= ReserveSeats)
+            {
+                Start(_fairQueue.Dequeue(), request.ArrivedUs, isReserve: true);
+            }
+
+            while (_fairQueue.Count > MaxWaiting)
+            {
+                // Reject a request from the queue with the largest backlog, rather than the request that has just
+                // arrived.
+                FairQueue.FlowQueue? queue = _fairQueue.MostExpensiveQueue();
+                if (queue is null)
+                {
+                    // Every waiting request has already sent part of its response, so none can be rejected. The limits
+                    // on streams and connections still bound the length of the queue.
+                    break;
+                }
+
+                long backlogUs = request.ArrivedUs - queue.First.ArrivedUs;
+                Reject(_fairQueue.Drop(queue, isFirst: false), QueueRejection.QueueFull, backlogUs, request.ArrivedUs);
+            }
+
+            // Interlocked.Exchange is a full memory barrier, which prevents a lost wake-up. Either a concurrent Release
+            // sees this request waiting, or the Dispatch call below sees the released seats.
+            Interlocked.Exchange(ref _waiting, _fairQueue.Count);
+            Dispatch(request.ArrivedUs);
+            if (!_isSweeping)
+            {
+                _isSweeping = _sweeper.Change(SweepInterval, SweepInterval);
+            }
+        }
+    }
+
+    public void Release(in ConcurrencyPermit seats, bool isSample, long extraCost)
+    {
+        Interlocked.Add(ref seats.IsReserve ? ref _usedReserve : ref _usedSeats, -seats.Count);
+        bool hasWaiters = Volatile.Read(ref _waiting) > 0;
+
+        // The sample adapts the limit. If it was too slow, long work must also give way.
+        bool wasSlow = isSample && _limit.Record(seats.Count, seats.GrantedUs, NowUs, hasWaiters);
+        if (wasSlow)
+        {
+            Volatile.Write(ref _slowUntilUs, NowUs + AdaptiveLimit.PeriodUs);
+        }
+
+        if (hasWaiters || (extraCost > 0 && seats.Queue is not null))
+        {
+            lock (_gate)
+            {
+                seats.Queue?.Charge(extraCost);
+                Dispatch(NowUs);
+            }
+        }
+    }
+
+    private ConcurrencyPermit Take(long cost, long nowUs, FairQueue.FlowQueue? queue = null, bool isReserve = false)
+    {
+        Interlocked.Add(ref isReserve ? ref _usedReserve : ref _usedSeats, cost);
+        return new ConcurrencyPermit(this, cost, nowUs, queue) { IsReserve = isReserve };
+    }
+
+    private void Start(QueuedRequest request, long nowUs, bool isReserve)
+    {
+        if (request.HasExpired(nowUs))
+        {
+            Reject(request, QueueRejection.TimedOut, nowUs - request.ArrivedUs, nowUs);
+            return;
+        }
+
+        request.Seats = Take(request.Cost, nowUs, request.Queue, isReserve);
+        _totals.WaitedUs += nowUs - request.ArrivedUs;
+        Resume(request);
+    }
+
+    private void Dispatch(long nowUs)
+    {
+        TimeSpan wait = DebtWait;
+        while (wait == TimeSpan.Zero && _fairQueue.Count > 0 && Volatile.Read(ref _usedSeats) < Limit)
+        {
+            Start(_fairQueue.Dequeue(), nowUs, isReserve: false);
+        }
+
+        Volatile.Write(ref _waiting, _fairQueue.Count);
+        if (_fairQueue.Count > 0 && wait > TimeSpan.Zero && wait < SweepInterval)
+        {
+            // Sweep as soon as the wait ends. Round up, because timers count whole milliseconds.
+            _isSweeping = _sweeper.Change(
+                TimeSpan.FromMilliseconds(Math.Ceiling(wait.TotalMilliseconds)),
+                SweepInterval
+            );
+        }
+    }
+
+    private void Reject(QueuedRequest request, QueueRejection reason, long backlogUs, long nowUs)
+    {
+        request.Rejection = reason;
+        request.BacklogMs = backlogUs / 1000;
+        _totals.Rejected++;
+        _totals.WaitedUs += nowUs - request.ArrivedUs;
+        Resume(request);
+    }
+
+    /// <summary>
+    /// Runs periodically, because time matters even while no request finishes: requests time out, and debt is paid off.
+    /// </summary>
+    private void Sweep()
+    {
+        lock (_gate)
+        {
+            long nowUs = NowUs;
+            foreach (
+                FairQueue.FlowQueue queue in _fairQueue
+                    .ActiveQueues.Where(queue => queue.First.HasExpired(nowUs))
+                    .ToArray()
+            )
+            {
+                while (queue.Requests.Count > 0 && queue.First.HasExpired(nowUs))
+                {
+                    QueuedRequest expired = _fairQueue.Drop(queue, isFirst: true);
+                    Reject(expired, QueueRejection.TimedOut, nowUs - expired.ArrivedUs, nowUs);
+                }
+            }
+
+            Dispatch(nowUs);
+            if (_fairQueue.Count == 0)
+            {
+                // The overload is over, so the queues' accumulated costs no longer matter.
+                _fairQueue.Reset();
+                _isSweeping = false;
+                _sweeper.Change(Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+            }
+        }
+    }
+}

@@ -1,0 +1,35 @@
+using RaftStore.Kv;
+
+namespace RaftStore.Services.Overload;
+
+/// <summary>Computes the cost of a write, in the seats of fair queuing. Writing one small key costs one seat.</summary>
+internal static class RequestCost
+{
+    /// <summary>
+    /// A write costs one seat (the unit of concurrency in fair queuing) for this many bytes. Copying, replicating and
+    /// syncing this many bytes takes about as long as applying one key.
+    /// </summary>
+    private const int BytesPerSeat = 2 << 10;
+
+    /// <summary>
+    /// The cost of a range, apart from its keys: the range is counted, and a short result is copied while the entry is
+    /// applied. Even at the lowest concurrency limit, four small ranges can run at once.
+    /// </summary>
+    private const int RangeSeats = 64;
+
+    /// <summary>A node can delete about this many keys of a range in the time that it serves one put.</summary>
+    private const int CostPerSeat = 16;
+
+    /// <summary>Estimates the cost before the command is proposed.</summary>
+    /// <param name="bytes">The length of the encoded command.</param>
+    public static long Estimate<TCommand>(int bytes)
+        where TCommand : IKvCommand, allows ref struct =>
+        (typeof(TCommand) == typeof(DeleteRangeCommand) ? RangeSeats : 1) + (bytes / BytesPerSeat);
+
+    /// <inheritdoc cref="Estimate{TCommand}"/>
+    public static long Estimate(KvTransaction transaction, int bytes) =>
+        Math.Max(1, transaction.Parts + ((long)transaction.Ranges * RangeSeats)) + (bytes / BytesPerSeat);
+
+    /// <summary>Converts the metered cost of a write, <see cref="KvResult.Cost"/>, into seats.</summary>
+    public static long SeatsOf(long cost) => cost / CostPerSeat;
+}
