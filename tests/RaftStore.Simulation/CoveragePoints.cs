@@ -203,7 +203,6 @@ internal static class CoveragePoints
         "queued request overtook an older one",
         "queued request started",
         "queued request took a reserve seat",
-        "request rejected by a full queue",
         "request timed out in the queue",
     ];
 

@@ -84,7 +84,24 @@ internal sealed record Http2Frame(Http2FrameType Type, byte Flags, int Stream, b
     private static byte[] Encode(Http2FrameType type, byte flags, int stream, ReadOnlySpan<byte> payload) =>
         [.. BigEndian(payload.Length)[1..], (byte)type, flags, .. BigEndian(stream), .. payload];
 
-    /// <summary>A literal field of HPACK. Both strings must be shorter than 127 characters.</summary>
-    private static byte[] Literal(string name, string value) =>
-        [0, (byte)name.Length, .. Encoding.ASCII.GetBytes(name), (byte)value.Length, .. Encoding.ASCII.GetBytes(value)];
+    /// <summary>A literal field of HPACK.</summary>
+    private static byte[] Literal(string name, string value) => [0, .. Text(name), .. Text(value)];
+
+    /// <summary>A string of HPACK. A length above 126 continues in groups of seven bits (RFC 7541 §5.1).</summary>
+    private static List<byte> Text(string text)
+    {
+        List<byte> bytes = [(byte)Math.Min(text.Length, 127)];
+        int rest = text.Length - 127;
+        for (; rest >= 128; rest >>= 7)
+        {
+            bytes.Add((byte)(128 | (rest & 127)));
+        }
+
+        if (rest >= 0)
+        {
+            bytes.Add((byte)rest);
+        }
+
+        return [.. bytes, .. Encoding.ASCII.GetBytes(text)];
+    }
 }

@@ -17,7 +17,8 @@ internal sealed class ConnectionMemory
     private readonly MemoryHolding _resident;
     private readonly MemoryHolding _transfers;
     private readonly MemoryPermit _price;
-    private long _countedBytes;
+    private long _workBytes;
+    private long _bufferBytes;
     private volatile bool _isClosed;
 
     /// <summary>Creates a connection that holds nothing yet.</summary>
@@ -56,19 +57,22 @@ internal sealed class ConnectionMemory
     public RecentCount RecentStreams { get; } = new();
 
     /// <summary>What the pool must know of the streams and buffers: whole steps, beyond the free bytes.</summary>
-    private long MeasuredBytes => _isClosed ? 0 : RoundUp(Volatile.Read(ref _countedBytes));
+    private long MeasuredBytes => RoundUp(CountedBytes);
+
+    /// <summary>Kestrel does not return all buffers of a closed connection. But its writes go on, and still count.</summary>
+    private long CountedBytes => Volatile.Read(ref _workBytes) + (_isClosed ? 0 : Volatile.Read(ref _bufferBytes));
 
     public MemoryHolding HoldingIn(MemoryPool pool) => pool == _budget.Resident ? _resident : _transfers;
 
     /// <summary>Charges the connection's flat price, until <see cref="Close"/>.</summary>
     public void Open(long priceBytes) => _budget.Resident.Charge(_price, priceBytes);
 
-    /// <summary>Releases the flat price, the streams and the buffers. Permits last until their requests end.</summary>
+    /// <summary>Releases the flat price and the buffers. Work and permits last until their requests end.</summary>
     public void Close()
     {
         _isClosed = true;
         _price.Dispose();
-        Count(0);
+        Report();
     }
 
     /// <summary>
@@ -122,24 +126,35 @@ internal sealed class ConnectionMemory
         return await permit.GrowToAsync(bytes, timeout, cancellationToken) ? permit : null;
     }
 
-    /// <summary>Counts new work, such as a stream, if there is room. Release it with <see cref="Count"/>.</summary>
-    public bool TryCount(long bytes)
+    /// <summary>Counts new work, such as a stream, if there is room. Release it with <see cref="AddWork"/>.</summary>
+    public bool TryAddWork(long bytes)
     {
-        long missingBytes = RoundUp(Volatile.Read(ref _countedBytes) + bytes) - _transfers.Bytes;
+        long missingBytes = RoundUp(CountedBytes + bytes) - _transfers.Bytes;
         if (missingBytes > 0 && !_budget.Transfers.Admits(_transfers, missingBytes))
         {
             return false;
         }
 
-        Count(bytes);
+        AddWork(bytes);
         return true;
     }
 
-    /// <summary>Counts memory that exists already. Negative bytes are released.</summary>
-    public void Count(long bytes)
+    /// <summary>Counts work that has begun. Negative bytes are released.</summary>
+    public void AddWork(long bytes)
     {
-        Interlocked.Add(ref _countedBytes, bytes);
+        Interlocked.Add(ref _workBytes, bytes);
+        Report();
+    }
 
+    /// <summary>Counts bytes that were received, or wait to be sent. Negative bytes are released.</summary>
+    public void AddBuffer(long bytes)
+    {
+        Interlocked.Add(ref _bufferBytes, bytes);
+        Report();
+    }
+
+    private void Report()
+    {
         // Check again afterwards, because another thread may have counted meanwhile, and compared with the old value.
         while (MeasuredBytes != _transfers.MeasuredBytes)
         {

@@ -52,7 +52,7 @@ internal sealed class FairQueue
     public void Enqueue(QueuedRequest request)
     {
         FlowQueue queue = request.Queue = ShortestQueue(request.Flow.Connection);
-        queue.Requests.AddLast(request);
+        queue.Requests.Enqueue(request);
         Account(request, 1);
         if (queue.Requests.Count == 1)
         {
@@ -66,41 +66,19 @@ internal sealed class FairQueue
     public QueuedRequest Dequeue()
     {
         FlowQueue queue = _active.Dequeue();
-        QueuedRequest request = queue.First;
         _virtualTime = Math.Max(_virtualTime, queue.Start);
 
         // Finish is above Start only if an extra cost was charged after the queue was scheduled. Keep that charge.
-        queue.Finish = Math.Max(queue.Start, queue.Finish) + (request.Cost * queue.Weight);
-        queue.Requests.RemoveFirst();
-        Account(request, -1);
-        OnFirstRemoved(queue);
-        return request;
+        queue.Finish = Math.Max(queue.Start, queue.Finish) + (queue.First.Cost * queue.Weight);
+        return RemoveFirst(queue);
     }
 
-    /// <summary>Removes the first or the last request of an active queue, without charging its cost.</summary>
-    public QueuedRequest Drop(FlowQueue queue, bool isFirst)
+    /// <summary>Removes the first request of an active queue, without charging its cost.</summary>
+    public QueuedRequest DropFirst(FlowQueue queue)
     {
-        LinkedListNode<QueuedRequest> node = isFirst ? queue.Requests.First! : queue.Requests.Last!;
-        bool wasFirst = node.Previous is null;
-        queue.Requests.Remove(node);
-        Account(node.Value, -1);
-        if (wasFirst)
-        {
-            _active.Remove(queue, out _, out _);
-            OnFirstRemoved(queue);
-        }
-
-        return node.Value;
+        _active.Remove(queue, out _, out _);
+        return RemoveFirst(queue);
     }
-
-    /// <summary>
-    /// Finds the queue that would take longest to drain, or null. A queue is skipped if its newest request is exempt
-    /// from rejection.
-    /// </summary>
-    public FlowQueue? MostExpensiveQueue() =>
-        ActiveQueues
-            .Where(queue => queue.Requests.Last!.Value.MaxWaitMs is not null)
-            .MaxBy(queue => queue.Cost * _clients[queue.Owner].Queues);
 
     /// <summary>
     /// Resets the cost charged to each queue, and frees the queues' memory. Call this method only if no request is
@@ -148,22 +126,23 @@ internal sealed class FairQueue
     /// </summary>
     private void Activate(FlowQueue queue)
     {
-        queue.Owner = queue.First.Flow.Client;
-        queue.Weight = ChangeClient(queue.Owner, waiting: 0, queues: 1);
+        queue.Weight = ChangeClient(queue.First.Flow.Client, waiting: 0, queues: 1);
         queue.Start = Math.Max(_virtualTime, queue.Finish);
         _active.Enqueue(queue, (queue.Start + (queue.First.Cost * queue.Weight), _sequence++));
     }
 
-    /// <summary>
-    /// Ends the owner's occupation of the queue, and schedules the queue's next request, if there is one.
-    /// </summary>
-    private void OnFirstRemoved(FlowQueue queue)
+    /// <summary>Removes a queue's first request, and schedules the next one, if there is one.</summary>
+    private QueuedRequest RemoveFirst(FlowQueue queue)
     {
-        ChangeClient(queue.Owner, waiting: 0, queues: -1);
+        QueuedRequest request = queue.Requests.Dequeue();
+        Account(request, -1);
+        ChangeClient(request.Flow.Client, waiting: 0, queues: -1);
         if (queue.Requests.Count > 0)
         {
             Activate(queue);
         }
+
+        return request;
     }
 
     /// <returns>How many queues the client occupies after the change.</returns>
@@ -182,15 +161,12 @@ internal sealed class FairQueue
     /// <summary>One FIFO queue.</summary>
     internal sealed class FlowQueue
     {
-        public LinkedList<QueuedRequest> Requests { get; } = [];
+        public Queue<QueuedRequest> Requests { get; } = [];
 
-        public QueuedRequest First => Requests.First!.Value;
+        public QueuedRequest First => Requests.Peek();
 
         /// <summary>The total cost of the waiting requests.</summary>
         public long Cost { get; set; }
-
-        /// <summary>The client that sent the queue's most recently scheduled request.</summary>
-        public ClientId Owner { get; set; }
 
         /// <summary>
         /// The factor by which this queue's request costs are multiplied. Each time this queue is scheduled, its weight

@@ -32,7 +32,8 @@ internal readonly record struct PriorityLevelStats(
 /// Limits the concurrency of one kind of work. The limit is counted in seats (concurrency slots), and each running
 /// request holds one or more seats. Requests over the limit wait in a <see cref="FairQueue"/>. A request can start as
 /// soon as one seat is free, even if the request needs several seats. While the queue is empty, starting and finishing
-/// a request needs no lock and no allocation. Thread-safe.
+/// a request needs no lock and no allocation. The queue has no limit, because each request in it pays for its stream or
+/// its connection. Thread-safe.
 /// </summary>
 /// <remarks>
 /// Writes release their seats all at once when their group commit completes, so even the first queued request could
@@ -81,12 +82,6 @@ internal sealed class PriorityLevel : IDisposable
 
     /// <summary>The name in metrics and messages.</summary>
     public string Name { get; }
-
-    /// <summary>
-    /// The maximum number of waiting requests. This limit has the same default value as
-    /// <see cref="Node.NodeOptions.MaxWaiters"/>.
-    /// </summary>
-    public int MaxWaiting { get; init; } = 100_000;
 
     /// <summary>The client whose long work this level runs; null if all clients share the level.</summary>
     public ClientLoad? Owner { get; init; }
@@ -175,22 +170,6 @@ internal sealed class PriorityLevel : IDisposable
                 Start(_fairQueue.Dequeue(), request.ArrivedUs, isReserve: true);
             }
 
-            while (_fairQueue.Count > MaxWaiting)
-            {
-                // Reject a request from the queue with the largest backlog, rather than the request that has just
-                // arrived.
-                FairQueue.FlowQueue? queue = _fairQueue.MostExpensiveQueue();
-                if (queue is null)
-                {
-                    // Every waiting request has already sent part of its response, so none can be rejected. The limits
-                    // on streams and connections still bound the length of the queue.
-                    break;
-                }
-
-                long backlogUs = request.ArrivedUs - queue.First.ArrivedUs;
-                Reject(_fairQueue.Drop(queue, isFirst: false), QueueRejection.QueueFull, backlogUs, request.ArrivedUs);
-            }
-
             // Interlocked.Exchange is a full memory barrier, which prevents a lost wake-up. Either a concurrent Release
             // sees this request waiting, or the Dispatch call below sees the released seats.
             Interlocked.Exchange(ref _waiting, _fairQueue.Count);
@@ -234,7 +213,7 @@ internal sealed class PriorityLevel : IDisposable
     {
         if (request.HasExpired(nowUs))
         {
-            Reject(request, QueueRejection.TimedOut, nowUs - request.ArrivedUs, nowUs);
+            Reject(request, nowUs);
             return;
         }
 
@@ -262,10 +241,9 @@ internal sealed class PriorityLevel : IDisposable
         }
     }
 
-    private void Reject(QueuedRequest request, QueueRejection reason, long backlogUs, long nowUs)
+    private void Reject(QueuedRequest request, long nowUs)
     {
-        request.Rejection = reason;
-        request.BacklogMs = backlogUs / 1000;
+        request.IsRejected = true;
         _totals.Rejected++;
         _totals.WaitedUs += nowUs - request.ArrivedUs;
         Resume(request);
@@ -287,8 +265,7 @@ internal sealed class PriorityLevel : IDisposable
             {
                 while (queue.Requests.Count > 0 && queue.First.HasExpired(nowUs))
                 {
-                    QueuedRequest expired = _fairQueue.Drop(queue, isFirst: true);
-                    Reject(expired, QueueRejection.TimedOut, nowUs - expired.ArrivedUs, nowUs);
+                    Reject(_fairQueue.DropFirst(queue), nowUs);
                 }
             }
 

@@ -10,21 +10,6 @@ namespace RaftStore.Cluster.Overload;
 /// <param name="Connection">A hash of the connection's identity.</param>
 internal readonly record struct RequestFlowId(ClientId Client, int Connection);
 
-/// <summary>Why a <see cref="PriorityLevel"/> rejected a request.</summary>
-internal enum QueueRejection
-{
-    /// <summary>The request was not rejected.</summary>
-    None,
-
-    /// <summary>
-    /// Too many requests were waiting, so the newest request in the queue with the largest backlog was rejected.
-    /// </summary>
-    QueueFull,
-
-    /// <summary>The request exceeded its maximum wait time.</summary>
-    TimedOut,
-}
-
 /// <summary>
 /// A request that must wait because the concurrency limit is reached. Await this object only once, because awaiting
 /// queues the request. The caller resumes on the thread pool, or on its own <see cref="SynchronizationContext"/>. The
@@ -59,11 +44,8 @@ internal sealed class QueuedRequest(PriorityLevel level, RequestFlowId flow, lon
     /// </summary>
     public ConcurrencyPermit Seats { get; set; }
 
-    /// <summary>Why the request was rejected.</summary>
-    public QueueRejection Rejection { get; set; }
-
-    /// <summary>After a rejection: how long the oldest request in the same queue had waited, in milliseconds.</summary>
-    public long BacklogMs { get; set; }
+    /// <summary>True if the request has exceeded its maximum wait.</summary>
+    public bool IsRejected { get; set; }
 
     /// <summary>
     /// Used by <c>await</c>. This property is false until the request is queued, so <c>await</c> never completes
@@ -84,7 +66,7 @@ internal sealed class QueuedRequest(PriorityLevel level, RequestFlowId flow, lon
     public QueuedRequest GetAwaiter() => this;
 
     /// <summary>Used by <c>await</c>.</summary>
-    public bool GetResult() => Rejection == QueueRejection.None;
+    public bool GetResult() => !IsRejected;
 
     /// <inheritdoc/>
     public void OnCompleted(Action continuation) => UnsafeOnCompleted(continuation);
@@ -104,7 +86,7 @@ internal sealed class QueuedRequest(PriorityLevel level, RequestFlowId flow, lon
     {
         long startedUs = SliceEnded is null ? 0 : level.NowUs;
         _continuation!();
-        if (SliceEnded is not null && Rejection == QueueRejection.None)
+        if (SliceEnded is not null && !IsRejected)
         {
             TimeSpan duration = TimeSpan.FromMicroseconds(level.NowUs - startedUs);
             level.Supervisor.TryRun(Job.Request, () => SliceEnded(this, duration));
@@ -125,7 +107,7 @@ internal sealed class QueuedRequest(PriorityLevel level, RequestFlowId flow, lon
     {
         if (Queue is null)
         {
-            Rejection = QueueRejection.QueueFull;
+            IsRejected = true;
             level.Resume(this);
         }
     }

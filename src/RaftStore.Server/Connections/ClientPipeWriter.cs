@@ -75,14 +75,14 @@ internal sealed class ClientPipeWriter(IDuplexPipe transport, ConnectionMemory m
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<FlushResult> HoldUntilFlushedAsync(ValueTask<FlushResult> flushing, long bytes)
     {
-        memory.Count(bytes);
+        memory.AddBuffer(bytes);
         try
         {
             return await flushing;
         }
         finally
         {
-            memory.Count(-bytes);
+            memory.AddBuffer(-bytes);
         }
     }
 }

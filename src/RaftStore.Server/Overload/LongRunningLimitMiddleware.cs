@@ -34,12 +34,12 @@ internal sealed class LongRunningLimitMiddleware(RequestDelegate next, WatchServ
             // The stream has its own permit while it runs, so that idle watches leave the connection room for other
             // requests.
             movedBytes = bytes;
-            request.Memory.Count(-movedBytes);
+            request.Memory.AddWork(-movedBytes);
             await next(context);
         }
         finally
         {
-            request.Memory.Count(movedBytes);
+            request.Memory.AddWork(movedBytes);
             requests.Leave();
         }
     }

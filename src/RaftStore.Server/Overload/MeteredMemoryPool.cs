@@ -53,11 +53,10 @@ internal sealed class MeteredMemoryPool(MemoryPool<byte> blocks, ConnectionMemor
             last.ChargedBytes += streamBytes;
             last.EndsResponse = true;
             Interlocked.Increment(ref _unsentResponses);
+            memory.AddBuffer(streamBytes);
         }
-        else
-        {
-            memory.Count(-streamBytes);
-        }
+
+        memory.AddWork(-streamBytes);
     }
 
     /// <inheritdoc/>
@@ -65,7 +64,7 @@ internal sealed class MeteredMemoryPool(MemoryPool<byte> blocks, ConnectionMemor
     {
         MemoryPool<byte> pool = minBufferSize <= blocks.MaxBufferSize ? blocks : Shared;
         Block block = new(pool.Rent(minBufferSize), this);
-        memory.Count(block.ChargedBytes);
+        memory.AddBuffer(block.ChargedBytes);
         return block;
     }
 
@@ -113,7 +112,7 @@ internal sealed class MeteredMemoryPool(MemoryPool<byte> blocks, ConnectionMemor
         protected override void Dispose(bool disposing)
         {
             owner.Dispose();
-            pool.Connection.Count(-ChargedBytes);
+            pool.Connection.AddBuffer(-ChargedBytes);
             if (EndsResponse)
             {
                 Interlocked.Decrement(ref pool._unsentResponses);

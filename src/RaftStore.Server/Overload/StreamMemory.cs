@@ -40,11 +40,11 @@ internal readonly struct StreamMemory : IDisposable
         }
 
         _bytes = BytesOf(context, request.Target);
-        if (!request.Memory.TryCount(_bytes))
+        if (!request.Memory.TryAddWork(_bytes))
         {
             // Charge the stream anyway: it holds its memory until the refusal has been sent.
             MustRefuse = true;
-            request.Memory.Count(_bytes);
+            request.Memory.AddWork(_bytes);
         }
     }
 

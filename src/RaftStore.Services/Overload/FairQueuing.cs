@@ -164,29 +164,17 @@ internal sealed partial class FairQueuing : IDisposable
             LogRejected(_log, client, level, rejected.Level.Load.Rejected);
         }
 
-        if (rejected.Level.Owner is { } load)
-        {
-            return new Problem(
-                ProblemType.RateLimited,
-                $"The {client} has used up its share of long work on this node, and the request waited {rejected.BacklogMs} ms "
-                    + $"in its queue for {level}. This request changed nothing. Use fewer or smaller ranges."
-            )
-            {
-                RetryAfterSeconds = 1 + (int)load.Wait.TotalSeconds,
-            };
-        }
-
-        string why =
-            rejected.Rejection == QueueRejection.QueueFull
-                ? $"its queue for {level} is full, and {client} has more than its share of it"
-                : $"the request waited {rejected.BacklogMs} ms for the share of {client} in the queue for {level}";
+        // A client in debt must pay first. Otherwise, assume that draining the queue takes as long as this wait did.
+        long waitedMs = rejected.MaxWaitMs ?? 0;
+        ClientLoad? own = rejected.Level.Owner;
+        string advice = own is null ? "Send fewer requests at once." : "Use fewer or smaller ranges.";
         return new Problem(
             ProblemType.RateLimited,
-            $"This node is overloaded: {why}. This request changed nothing. Send fewer requests at once."
+            $"This node is overloaded: the request waited {waitedMs} ms for the share of {client} in the queue for {level}. "
+                + $"This request changed nothing. {advice}"
         )
         {
-            // Assume that draining the queue takes as long as its oldest request has waited.
-            RetryAfterSeconds = 1 + (int)(rejected.BacklogMs / 1000),
+            RetryAfterSeconds = 1 + (int)(own?.Wait.TotalSeconds ?? waitedMs / 1000),
         };
     }
 

@@ -7,14 +7,11 @@ using RaftStore.Contracts.Tls;
 namespace RaftStore.Integration.Hostile;
 
 /// <summary>
-/// Three nodes with TLS and users, each in its own cgroup. They have the default settings, and find their memory limit
+/// Nodes with TLS and users, each in its own cgroup. They have the default settings, and find their memory limit
 /// themselves.
 /// </summary>
 internal sealed class ConfinedCluster : ILauncher, IDisposable
 {
-    public const int Size = 3;
-    public const long LimitBytes = 512 << 20;
-
     /// <summary>
     /// Hostile accounts may read and write the keys with these prefixes: many short ones, and long ones that fill the
     /// store.
@@ -25,11 +22,20 @@ internal sealed class ConfinedCluster : ILauncher, IDisposable
     public const int ShortKeyCount = 100_000;
 
     private readonly List<Cgroup> _groups = [];
-    private readonly int[] _tlsPorts = [.. Enumerable.Range(0, Size).Select(_ => Ports.Next())];
+    private readonly int[] _tlsPorts;
+    private readonly long _limitBytes;
     private readonly X509Certificate2Collection _authorities = [];
     private string? _rootToken;
 
-    public ConfinedCluster() => Cluster = new LoopbackCluster(this, Size);
+    /// <param name="limitMiB">The memory of each cgroup. A node takes three quarters of it as its budget.</param>
+    public ConfinedCluster(int size = 3, long limitMiB = 512)
+    {
+        _tlsPorts = [.. Enumerable.Range(0, size).Select(_ => Ports.Next())];
+        _limitBytes = limitMiB << 20;
+        Cluster = new LoopbackCluster(this, size);
+    }
+
+    public int Size => _tlsPorts.Length;
 
     /// <summary>The nodes. Their usual client ports serve only probes and metrics.</summary>
     public LoopbackCluster Cluster { get; }
@@ -42,7 +48,7 @@ internal sealed class ConfinedCluster : ILauncher, IDisposable
     {
         while (_groups.Count < Size)
         {
-            _groups.Add(Cgroup.Create(LimitBytes));
+            _groups.Add(Cgroup.Create(_limitBytes));
         }
 
         await Programs.RunAsync([
@@ -102,7 +108,7 @@ internal sealed class ConfinedCluster : ILauncher, IDisposable
             Overhead
         );
         Dictionary<string, double> metrics = await root.MetricsAsync();
-        Assert.InRange(metrics["raftstore_memory_limit_bytes"], LimitBytes / 2, LimitBytes);
+        Assert.InRange(metrics["raftstore_memory_limit_bytes"], _limitBytes / 2, _limitBytes);
 
         byte[] value = new byte[ValueBytes];
         random.NextBytes(value);

@@ -97,7 +97,7 @@ public sealed class HostileTests(ITestOutputHelper output)
         {
             using CancellationTokenSource round = CancellationTokenSource.CreateLinkedTokenSource(over);
             round.CancelAfter(TimeSpan.FromSeconds(random.Next(10, 60)));
-            using HostileClient client = new(nodes, random.Next(ConfinedCluster.Size), account, round.Token);
+            using HostileClient client = new(nodes, random.Next(nodes.Size), account, round.Token);
             await run(client);
             await new TaskCompletionSource()
                 .Task.WaitAsync(round.Token)
@@ -116,7 +116,7 @@ public sealed class HostileTests(ITestOutputHelper output)
         CancellationTokenSource over
     )
     {
-        long[] peaks = new long[ConfinedCluster.Size];
+        long[] peaks = new long[nodes.Size];
         (TimeSpan longestPause, TimeSpan nextReport) = (TimeSpan.Zero, TimeSpan.Zero);
         while (!over.IsCancellationRequested && nodes.Cluster.Nodes.All(node => node.IsRunning))
         {

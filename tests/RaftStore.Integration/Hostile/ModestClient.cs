@@ -11,7 +11,7 @@ namespace RaftStore.Integration.Hostile;
 /// A well-behaved account. It holds a lock, and writes, reads and watches a key on every node. It never retries, and
 /// notes every error.
 /// </summary>
-internal sealed class ModestClient(ConfinedCluster cluster, string token, Stopwatch clock)
+internal sealed class ModestClient(ConfinedCluster cluster, string token, Stopwatch clock, int ttlSeconds = 10)
 {
     public const string Name = "modest";
     public const string Prefix = $"{Name}/";
@@ -30,7 +30,7 @@ internal sealed class ModestClient(ConfinedCluster cluster, string token, Stopwa
     public async Task LockAsync()
     {
         using AccountClient client = cluster.Connect(0, token);
-        JsonElement held = await client.JsonAsync(HttpMethod.Post, $"/v1/locks/{Lock}", new { ttl = "10s" });
+        JsonElement held = await client.JsonAsync(HttpMethod.Post, $"/v1/locks/{Lock}", new { ttl = $"{ttlSeconds}s" });
         (_fencingToken, _lease) = (held.GetProperty("token").GetInt64(), held.GetProperty("lease").GetString());
     }
 
@@ -38,7 +38,7 @@ internal sealed class ModestClient(ConfinedCluster cluster, string token, Stopwa
         Task.WhenAll([
             RenewAsync(over),
             LogInAsync(over),
-            .. Enumerable.Range(0, ConfinedCluster.Size).Select(node => UseAsync(node, over)),
+            .. Enumerable.Range(0, cluster.Size).Select(node => UseAsync(node, over)),
         ]);
 
     public override string ToString()
@@ -111,7 +111,7 @@ internal sealed class ModestClient(ConfinedCluster cluster, string token, Stopwa
         AccountClient[] clients =
         [
             .. Enumerable
-                .Range(0, ConfinedCluster.Size)
+                .Range(0, cluster.Size)
                 .Select(node => cluster.Connect(node, token, cancel: CancellationToken.None)),
         ];
         await InTurnsAsync(
@@ -136,8 +136,8 @@ internal sealed class ModestClient(ConfinedCluster cluster, string token, Stopwa
     /// <summary>Runs a step three times within the lock's TTL, each time on the next node.</summary>
     private async Task InTurnsAsync(string what, Func<int, Task> step, CancellationToken over)
     {
-        using PeriodicTimer ticks = new(TimeSpan.FromSeconds(3));
-        for (int node = 0; !over.IsCancellationRequested; node = (node + 1) % ConfinedCluster.Size)
+        using PeriodicTimer ticks = new(TimeSpan.FromSeconds(ttlSeconds * 0.3));
+        for (int node = 0; !over.IsCancellationRequested; node = (node + 1) % cluster.Size)
         {
             await StepAsync(node, what, () => step(node));
             await ticks.WaitForNextTickAsync(CancellationToken.None);

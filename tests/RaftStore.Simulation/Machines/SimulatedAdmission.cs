@@ -11,8 +11,6 @@ namespace RaftStore.Simulation.Machines;
 /// </summary>
 internal sealed class SimulatedAdmission : VirtualTimeProvider, IDisposable
 {
-    private const int MaxWaiting = 4;
-
     private readonly SimulatedWorld _world;
     private readonly SimulatedMachine _machine;
     private readonly PriorityLevel _level;
@@ -30,7 +28,7 @@ internal sealed class SimulatedAdmission : VirtualTimeProvider, IDisposable
             machine.Replica!.Counters.ApplyTimeUs
         );
         Supervisor supervisor = new(this, Fail, (_, failure) => Fail(failure));
-        _level = new PriorityLevel("requests", limit, supervisor) { MaxWaiting = MaxWaiting, Resume = Resume };
+        _level = new PriorityLevel("requests", limit, supervisor) { Resume = Resume };
     }
 
     public override long GetTimestamp() => _machine.NowMs * 1000;
@@ -83,33 +81,20 @@ internal sealed class SimulatedAdmission : VirtualTimeProvider, IDisposable
             _waiting.Remove(request, out long deadlineMs),
             $"{_machine.Id} resumes a request of {client} twice"
         );
-        switch (request.Rejection)
+        SimAssert.That(
+            request.IsRejected == _machine.NowMs >= deadlineMs,
+            $"{_machine.Id} starts a request of {client} after its maximum wait, or rejects it before"
+        );
+        if (request.IsRejected)
         {
-            case QueueRejection.None:
-                SimAssert.That(
-                    _machine.NowMs < deadlineMs,
-                    $"{_machine.Id} starts a request of {client} after its maximum wait"
-                );
-                _world.Coverage.Hit(
-                    request.Seats.IsReserve ? "queued request took a reserve seat" : "queued request started"
-                );
-                _usedSeats += request.Cost;
-                break;
-            case QueueRejection.QueueFull:
-                bool isModest = request.Cost == 1 && _waiting.Keys.All(other => other.Flow.Client != client);
-                SimAssert.That(
-                    !isModest || _waiting.Keys.CountBy(other => other.Flow.Client).All(other => other.Value == 1),
-                    $"{_machine.Id} rejects the only request of {client}, although another client has several in the queue"
-                );
-                _world.Coverage.Hit("request rejected by a full queue");
-                break;
-            default:
-                SimAssert.That(
-                    _machine.NowMs >= deadlineMs,
-                    $"{_machine.Id} rejects a request of {client} before its maximum wait"
-                );
-                _world.Coverage.Hit("request timed out in the queue");
-                break;
+            _world.Coverage.Hit("request timed out in the queue");
+        }
+        else
+        {
+            _world.Coverage.Hit(
+                request.Seats.IsReserve ? "queued request took a reserve seat" : "queued request started"
+            );
+            _usedSeats += request.Cost;
         }
 
         After(0, request.Execute);
@@ -119,7 +104,7 @@ internal sealed class SimulatedAdmission : VirtualTimeProvider, IDisposable
     {
         PriorityLevelStats load = _level.Load;
         SimAssert.That(
-            load.UsedSeats == _usedSeats && load.Waiting == _waiting.Count && load.Waiting <= MaxWaiting,
+            load.UsedSeats == _usedSeats && load.Waiting == _waiting.Count,
             $"{_machine.Id} reports {load}, but {_usedSeats} seats are in use and {_waiting.Count} requests wait"
         );
         SimAssert.That(

@@ -81,7 +81,7 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
             for (long count = 1; failure is null && await requests.MoveNext(failed.Token); count++)
             {
                 // The stream's own charge covers one renewal. So without memory, the stream only becomes slower.
-                bool isCharged = memory?.TryCount(RenewalBytes) != false;
+                bool isCharged = memory?.TryAddWork(RenewalBytes) != false;
                 responding = RespondAsync(responding, requests.Current.Id, isCharged ? RenewalBytes : 0);
                 if (!isCharged || count % MaxRenewals == 0)
                 {
@@ -127,7 +127,7 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
             }
             finally
             {
-                memory?.Count(-chargedBytes);
+                memory?.AddWork(-chargedBytes);
             }
         }
     }

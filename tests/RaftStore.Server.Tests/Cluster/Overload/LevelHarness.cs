@@ -9,7 +9,7 @@ internal sealed class LevelHarness : VirtualTimeProvider, IDisposable
     private readonly PriorityQueue<Action, (long AtUs, long Sequence)> _events = new();
     private long _sequence;
 
-    public LevelHarness(AdaptiveLimit limit, int maxWaiting = 100_000) => Level = AddLevel(limit, maxWaiting);
+    public LevelHarness(AdaptiveLimit limit) => Level = AddLevel(limit);
 
     public PriorityLevel Level { get; }
 
@@ -20,12 +20,8 @@ internal sealed class LevelHarness : VirtualTimeProvider, IDisposable
     public void Dispose() => Level.Dispose();
 
     /// <summary>Creates the level of another node.</summary>
-    public PriorityLevel AddLevel(AdaptiveLimit limit, int maxWaiting = 100_000) =>
-        new("test", limit, Supervisors.Strict(this))
-        {
-            MaxWaiting = maxWaiting,
-            Resume = request => After(0, request.Execute),
-        };
+    public PriorityLevel AddLevel(AdaptiveLimit limit) =>
+        new("test", limit, Supervisors.Strict(this)) { Resume = request => After(0, request.Execute) };
 
     public override void After(long delayUs, Action action) => _events.Enqueue(action, (NowUs + delayUs, _sequence++));
 

@@ -139,11 +139,11 @@ public sealed class MemoryPoolTests
         _budget.Transfers.Resize(4 * Step, limitBytes: 6 * Step, maxPermitBytes: Step);
         ConnectionMemory greedy = Connect("greedy");
         ConnectionMemory modest = Connect("modest");
-        greedy.Count(6 * Step);
+        greedy.AddBuffer(6 * Step);
         Assert.False(greedy.IsEvicted);
-        Assert.False(greedy.TryCount(Step));
+        Assert.False(greedy.TryAddWork(Step));
 
-        modest.Count(Step);
+        modest.AddBuffer(Step);
 
         Assert.Equal((true, false), (greedy.IsEvicted, modest.IsEvicted));
     }
@@ -156,12 +156,28 @@ public sealed class MemoryPoolTests
         ConnectionMemory connection = Connect("client");
         MemoryPermit reservation = connection.TryAcquire(MemoryUse.Response, 3 * Step)!;
 
-        connection.Count(2 * Step);
+        connection.AddBuffer(2 * Step);
         Assert.Equal(3 * Step, _budget.Transfers.UsedBytes);
         reservation.Dispose();
         Assert.Equal(2 * Step, _budget.Transfers.UsedBytes);
         connection.Close();
         Assert.Equal(0, _budget.Transfers.UsedBytes);
+    }
+
+    [Fact]
+    public void Work_OfAClosedConnection_StillCountsForItsClient()
+    {
+        const int Step = ConnectionMemory.StepBytes;
+        _budget.Transfers.Resize(10 * Step);
+        int admitted = 0;
+        for (int connections = 0; connections < 100; connections++)
+        {
+            ConnectionMemory connection = Connect("leaves");
+            admitted += connection.TryAddWork(Step) ? 1 : 0;
+            connection.Close();
+        }
+
+        Assert.InRange(admitted, 1, 10);
     }
 
     [Fact]
@@ -293,7 +309,7 @@ public sealed class MemoryPoolTests
                     memory.NoteClient(Account($"{random.Next(5)}"));
                     break;
                 case < 6:
-                    memory.Count(random.Next(200_000));
+                    memory.AddBuffer(random.Next(200_000));
                     break;
                 case < 8 when permits.Count > 0:
                     permits[random.Next(permits.Count)].ShrinkTo(random.Next(1000));

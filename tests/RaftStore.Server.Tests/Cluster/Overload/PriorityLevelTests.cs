@@ -11,13 +11,13 @@ public sealed class PriorityLevelTests
     [Fact]
     public void Level_RandomLoad_EndsEachRequestOnceAndKeepsItsBounds()
     {
-        HashSet<QueueRejection> outcomes = [];
+        HashSet<bool> outcomes = [];
         for (int seed = 1; seed <= 20; seed++)
         {
             outcomes.UnionWith(RunRandomLoad(seed));
         }
 
-        Assert.Equal(Enum.GetValues<QueueRejection>(), outcomes.Order());
+        Assert.Equal([false, true], outcomes.Order());
     }
 
     [Theory]
@@ -145,30 +145,6 @@ public sealed class PriorityLevelTests
     }
 
     [Fact]
-    public void FullQueue_NewcomerArrives_RejectsTheGreedyClient()
-    {
-        using LevelHarness harness = new(AdaptiveLimit.Fixed(1), maxWaiting: 100);
-        List<string> rejected = [];
-        for (int i = 0; i < 106; i++)
-        {
-            RequestFlowId flow = new(Account(i <= 100 ? "greedy" : "modest"), i <= 100 ? i : 1000);
-            LevelHarness.Send(
-                new QueuedRequest(harness.Level, flow, cost: 1) { MaxWaitMs = 1000 },
-                _ => { },
-                () => rejected.Add(flow.Client.Name!)
-            );
-        }
-
-        harness.RunFor(1);
-
-        Assert.Equal(Enumerable.Repeat("greedy", 5), rejected);
-        Assert.Equal(
-            [("greedy", 95), ("modest", 5)],
-            harness.Level.WaitingClients().Select(one => (one.Client.Name!, one.Waiting)).Order()
-        );
-    }
-
-    [Fact]
     public void Wait_NoSeatIsEverReleased_EndsOnTime()
     {
         using LevelHarness harness = new(AdaptiveLimit.Fixed(1));
@@ -180,9 +156,9 @@ public sealed class PriorityLevelTests
         LevelHarness.Send(request, _ => Assert.Fail("No seat is free."), () => { });
 
         harness.RunFor(499_000);
-        Assert.Equal(QueueRejection.None, request.Rejection);
+        Assert.False(request.IsRejected);
         harness.RunFor(51_000);
-        Assert.Equal((QueueRejection.TimedOut, 500), (request.Rejection, request.BacklogMs));
+        Assert.True(request.IsRejected);
     }
 
     [Theory]
@@ -221,12 +197,11 @@ public sealed class PriorityLevelTests
         }
     }
 
-    private static IEnumerable<QueueRejection> RunRandomLoad(int seed)
+    private static IEnumerable<bool> RunRandomLoad(int seed)
     {
         Random random = new(seed);
         int limit = random.Next(1, 50);
-        int maxWaiting = random.Next(1, 200);
-        using LevelHarness harness = new(AdaptiveLimit.Fixed(limit), maxWaiting);
+        using LevelHarness harness = new(AdaptiveLimit.Fixed(limit));
         (Dictionary<QueuedRequest, int> ends, HashSet<QueuedRequest> admitted) = ([], []);
         for (int i = 0; i < 300; i++)
         {
@@ -235,13 +210,13 @@ public sealed class PriorityLevelTests
 
         harness.RunFor(10 * Second);
         Assert.True(ends.Values.All(count => count == 1), $"seed {seed}: a request ended twice, or never");
-        Assert.DoesNotContain(admitted, request => request.Rejection != QueueRejection.None);
+        Assert.DoesNotContain(admitted, request => request.IsRejected);
         Assert.Equal(
             (0, 0, ends.Count - admitted.Count),
             (harness.Level.Load.UsedSeats, harness.Level.Load.Waiting, harness.Level.Load.Rejected)
         );
         Assert.Empty(harness.Level.WaitingClients());
-        return ends.Keys.Select(request => request.Rejection);
+        return ends.Keys.Select(request => request.IsRejected);
 
         void Arrive()
         {
@@ -256,10 +231,7 @@ public sealed class PriorityLevelTests
             (ends[request], long arrivedUs) = (0, harness.NowUs);
             LevelHarness.Send(request, seats => Run(request, seats, arrivedUs), () => ends[request]++);
             PriorityLevelStats load = harness.Level.Load;
-            Assert.True(
-                load.Waiting <= maxWaiting && load.UsedSeats < limit + (limit / 8) + 20,
-                $"seed {seed}: a bound is exceeded: {load}"
-            );
+            Assert.True(load.UsedSeats < limit + (limit / 8) + 20, $"seed {seed}: a bound is exceeded: {load}");
             Assert.True(
                 load.Waiting == 0 || load.UsedSeats >= limit,
                 $"seed {seed}: a request waits although a seat is free"

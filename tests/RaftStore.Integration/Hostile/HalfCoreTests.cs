@@ -1,0 +1,124 @@
+using System.Diagnostics;
+using System.Net;
+using RaftStore.Etcd;
+using static RaftStore.TestKit.EtcdCaller;
+
+namespace RaftStore.Integration.Hostile;
+
+/// <summary>
+/// Three nodes with half a core each. For <c>COSTLY_SECONDS</c> (300), one account repeats its costliest writes through
+/// all of them.
+/// </summary>
+public sealed class HalfCoreTests(ITestOutputHelper output)
+{
+    /// <summary>Nearly as many as one request may compare, and as one may revert.</summary>
+    private const int Keys = 290_000;
+
+    private const string Compared = $"{Attacks.Prefix}compared/";
+
+    [Fact]
+    public async Task CostliestWrites_RepeatedByOneAccount_LeaveAnothersLeaseAndPutsAlone()
+    {
+        using ConfinedCluster nodes = new(limitMiB: 2048);
+        await nodes.StartAsync();
+        HostileAccount account = new("greedy", await nodes.AddUserAsync("greedy", Attacks.Prefix), IPAddress.Loopback);
+        using (AccountClient filling = nodes.Connect(0, account.Token))
+        {
+            await FillAsync(filling, Compared, lease: 0);
+        }
+
+        string token = await nodes.AddUserAsync(ModestClient.Name, ModestClient.Prefix);
+        nodes.Groups.ToList().ForEach(group => group.LimitCpu(millicores: 500));
+        ModestClient modest = new(nodes, token, Stopwatch.StartNew(), ttlSeconds: 5);
+        await modest.LockAsync();
+        using CancellationTokenSource over = new(TimeSpan.FromSeconds(Knobs.Number("COSTLY_SECONDS") ?? 300));
+        HostileAccount[] kinds = [.. new[] { "transactions", "reverts", "revocations" }.Select(Tally)];
+
+        await Task.WhenAll([
+            modest.RunAsync(over.Token),
+            .. Enumerable.Range(0, nodes.Size).Select(node => RunAsync(kinds[0], node, CompareAsync)),
+            .. Enumerable.Range(0, nodes.Size).Select(node => RunAsync(kinds[1], node, RevertAsync)),
+            .. Enumerable.Range(0, nodes.Size).Select(node => RunAsync(kinds[2], node, RevokeAsync)),
+        ]);
+
+        output.WriteLine($"{string.Join<HostileAccount>('\n', kinds)}\nThe modest client: {modest}");
+        Assert.Empty(modest.Errors);
+        Assert.All(kinds, kind => Assert.True(kind.Outcomes.ContainsKey("ok"), $"These never got through: {kind}"));
+
+        HostileAccount Tally(string kind) => new(kind, account.Token, account.Address);
+
+        async Task RunAsync(HostileAccount kind, int node, Func<HostileClient, int, Task> attack)
+        {
+            using HostileClient client = new(nodes, node, kind, over.Token);
+            await attack(client, node);
+        }
+    }
+
+    private static Task CompareAsync(HostileClient client, int node)
+    {
+        Compare all = new()
+        {
+            Key = Bytes(Compared),
+            RangeEnd = Bytes(Operations.EndOf(Compared)),
+            Result = CompareResult.Greater,
+        };
+        TxnRequest costly = new() { Compare = [all], Success = [Operations.Put($"{Attacks.Prefix}{node}", default)] };
+        return client.RepeatAsync(int.MaxValue, atOnce: 4, _ => client.Api.CallAsync(EtcdMethods.Txn, costly));
+    }
+
+    /// <summary>Takes a prefix back and forth between full and empty.</summary>
+    private static async Task RevertAsync(HostileClient client, int node)
+    {
+        string prefix = $"{Attacks.Prefix}reverted/{node}/";
+        await Record.ExceptionAsync(() => FillAsync(client.Api, prefix, lease: 0));
+        await client.RepeatAsync(int.MaxValue, atOnce: 1, async _ =>
+        {
+            long full = (await client.Api.CallAsync(EtcdMethods.Range, new() { Key = Bytes(prefix) })).Header!.Revision;
+            DeleteRangeRequest all = new() { Key = Bytes(prefix), RangeEnd = Bytes(Operations.EndOf(prefix)) };
+            await InsistAsync(client, () => client.Api.CallAsync(EtcdMethods.DeleteRange, all));
+            await InsistAsync(client, () =>
+                client.Api.JsonAsync(HttpMethod.Post, $"/v1/revert?prefix={prefix}", new { to = $"{full}" })
+            );
+        });
+    }
+
+    private static Task RevokeAsync(HostileClient client, int node) =>
+        client.RepeatAsync(int.MaxValue, atOnce: 1, async _ =>
+        {
+            long lease = (await client.Api.CallAsync(EtcdMethods.LeaseGrant, new() { Ttl = 3600 })).Id;
+            await FillAsync(client.Api, $"{Attacks.Prefix}leased/{node}/", lease);
+            await InsistAsync(client, () => client.Api.CallAsync(EtcdMethods.LeaseRevoke, new() { Id = lease }));
+        });
+
+    /// <summary>Repeats a write for as long as it is refused for its client's debt.</summary>
+    private static async Task InsistAsync(HostileClient client, Func<Task> write)
+    {
+        while (!client.Over.IsCancellationRequested)
+        {
+            try
+            {
+                await write();
+                return;
+            }
+            catch (Exception refused)
+                when (refused
+                        is HttpRequestException { StatusCode: HttpStatusCode.TooManyRequests }
+                            or Grpc.Core.RpcException { StatusCode: Grpc.Core.StatusCode.ResourceExhausted }
+                )
+            {
+                client.Account.Outcomes.AddOrUpdate("waited", 1, (_, count) => count + 1);
+            }
+        }
+    }
+
+    private static Task FillAsync(AccountClient client, string prefix, long lease) =>
+        client.WriteAsync(
+            Enumerable
+                .Range(0, Keys)
+                .Select(key => new RequestOp
+                {
+                    RequestPut = new() { Key = Bytes($"{prefix}{key}"), Lease = lease },
+                }),
+            bytesEach: 64
+        );
+}
