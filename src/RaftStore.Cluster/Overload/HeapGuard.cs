@@ -88,12 +88,25 @@ internal sealed class HeapGuard(MemoryBudget budget, Func<long> measureHeap, Act
         // Leave the caller's thread, which serves other connections too.
         await Task.Yield();
         collectGarbage();
+
+        // Each round closes the connections of half the remaining streams. The last eighth stays, because modest clients
+        // are among it.
+        Queue<(ConnectionMemory Connection, long Streams)> busy = new(FindBusiest());
+        long leftStreams = busy.Sum(one => one.Streams);
+        long sparedStreams = leftStreams / 8;
         while (measureHeap() > targetBytes)
         {
-            if (!EvictBusiest())
+            if (leftStreams <= sparedStreams)
             {
                 _keptBytes = measureHeap();
                 return;
+            }
+
+            long half = leftStreams / 2;
+            while (leftStreams > half)
+            {
+                leftStreams -= busy.Peek().Streams;
+                busy.Dequeue().Connection.Evict();
             }
 
             await Task.Delay(ClosingTime, Supervisor.Time);
@@ -101,29 +114,22 @@ internal sealed class HeapGuard(MemoryBudget budget, Func<long> measureHeap, Act
         }
     }
 
-    /// <summary>Closes the busiest connections, until they account for half of the recent streams.</summary>
-    /// <returns>False if no connection has opened a stream lately.</returns>
-    private bool EvictBusiest()
+    /// <summary>All connections: those of the client with most recent streams first, and its busiest first.</summary>
+    private (ConnectionMemory Connection, long Streams)[] FindBusiest()
     {
         lock (budget.Clients.Gate)
         {
             long nowMs = NowMs;
-            (ConnectionMemory Connection, long Streams)[] busy =
+            return
             [
                 .. budget
-                    .Clients.All.SelectMany(client => client.Connections)
-                    .Select(connection => (connection, Streams: connection.RecentStreams.At(nowMs)))
-                    .Where(one => one.Streams > 0)
-                    .OrderByDescending(one => one.Streams),
+                    .Clients.All.OrderByDescending(client => client.Connections.Sum(StreamsOf))
+                    .SelectMany(client => client.Connections.OrderByDescending(StreamsOf))
+                    .Select(connection => (Connection: connection, Streams: StreamsOf(connection)))
+                    .Where(one => one.Streams > 0),
             ];
-            long leftStreams = (busy.Sum(one => one.Streams) + 1) / 2;
-            for (int i = 0; leftStreams > 0; i++)
-            {
-                busy[i].Connection.Evict();
-                leftStreams -= busy[i].Streams;
-            }
 
-            return busy.Length > 0;
+            long StreamsOf(ConnectionMemory connection) => connection.RecentStreams.At(nowMs);
         }
     }
 }

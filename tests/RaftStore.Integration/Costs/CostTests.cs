@@ -42,6 +42,51 @@ public sealed class CostTests(ITestOutputHelper output)
     }
 
     [Fact]
+    public async Task Writes_AsLargeAsTheDefaultsAllow_HoldUpOthersForAtMostTwoSecondsOfCpu()
+    {
+        const int Lease = 7;
+        int keys = Kv.KvLimits.Default.MaxRequestCost;
+        int reverted = keys / 9;
+        using MeteredCluster cluster = new(keys, maxMemory: "1500MiB");
+        await cluster.StartAsync();
+        AccountClient root = cluster.Root;
+        await root.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Id = Lease, Ttl = 3600 });
+        Dictionary<string, double> blockedMs = [];
+
+        await FillAsync("l/", keys, Lease);
+        await Assert.ThrowsAsync<Grpc.Core.RpcException>(() => FillAsync("more/", count: 1, Lease));
+        await BlockAsync("revoke", () => root.CallAsync(EtcdMethods.LeaseRevoke, new() { Id = Lease }));
+        await FillAsync("d/", keys, lease: 0);
+        await BlockAsync("delete", () => root.JsonAsync(HttpMethod.Delete, "/v1/kv?prefix=d/"));
+        long empty = await RevisionAsync();
+        await FillAsync("r/", reverted, lease: 0);
+        long full = await RevisionAsync();
+        await BlockAsync("revert to nothing", () => RevertAsync(empty));
+        await BlockAsync("revert to all", () => RevertAsync(full));
+
+        Assert.All(blockedMs, write => Assert.InRange(write.Value, 0, 2000));
+
+        async Task BlockAsync(string name, Func<Task> send)
+        {
+            (string? refusal, blockedMs[name]) = await cluster.BlockAsync(send);
+            output.WriteLine($"{name}: {blockedMs[name]:F0} ms");
+            Assert.Null(refusal);
+        }
+
+        // The keys are written in a scattered order, so that their versions are scattered in memory too.
+        Task FillAsync(string prefix, int count, long lease) =>
+            root.WriteAsync(
+                Enumerable
+                    .Range(0, count)
+                    .Select(i => EtcdCaller.Bytes($"{prefix}{i * 7_919L % count:D7}"))
+                    .Select(key => new RequestOp { RequestPut = new() { Key = key, Lease = lease } }),
+                bytesEach: 64
+            );
+        Task RevertAsync(long revision) => root.JsonAsync(HttpMethod.Post, "/v1/revert?prefix=r/", new { to = $"{revision}" });
+        async Task<long> RevisionAsync() => (await root.CallAsync(EtcdMethods.Status, new())).Header!.Revision;
+    }
+
+    [Fact]
     public async Task Writes_OnAMillionMostlyDeletedKeys_HoldUpOthersForAtMostTwoSecondsOfCpu()
     {
         const int Keys = 1_000_000,
