@@ -1,7 +1,7 @@
 namespace RaftStore.Kv;
 
 /// <summary>
-/// Counts the work of one request while it is done (ADR 52). The unit is one key that is read or deleted. Not
+/// Counts the work of one request while it is done (ADR 52). The unit is one key that is read. Not
 /// thread-safe.
 /// </summary>
 /// <remarks>
@@ -10,6 +10,9 @@ namespace RaftStore.Kv;
 /// </remarks>
 internal sealed class CostMeter
 {
+    /// <summary>Deleting a key also drops the history that it displaces. Together, that took up to a microsecond.</summary>
+    internal const int DeleteCost = 2;
+
     /// <summary>The work of a read's time slice. It takes about as long as sending one chunk of a response.</summary>
     private const int SliceCost = 8192;
 

@@ -109,7 +109,7 @@ public enum KvStatus : byte
     /// <summary>The result of an increment does not fit into a 64-bit integer; nothing changed.</summary>
     Overflow = 25,
 
-    /// <summary>The lease would have more keys than <see cref="KvLimits.MaxRequestCost"/>; nothing changed.</summary>
+    /// <summary>The lease would have more keys than one request may delete; nothing changed.</summary>
     LeaseFull = 26,
 }
 

@@ -113,7 +113,7 @@ internal sealed class ClientLoads(int processors, Supervisor supervisor) : IDisp
     /// <summary>Drops a client that has nothing left to count. The caller holds <see cref="Gate"/>.</summary>
     public void ForgetIfUnused(ClientLoad load)
     {
-        if (load.Connections.Count == 0 && !_working.Contains(load))
+        if (load.Connections.Count == 0 && load.EvictedBytes == 0 && !_working.Contains(load))
         {
             _clients.Remove(load.Id);
             _pastScans = _pastScans.Plus(load.Scans.Load with { UsedSeats = 0, Waiting = 0 });

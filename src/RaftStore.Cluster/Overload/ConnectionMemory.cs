@@ -51,6 +51,12 @@ internal sealed class ConnectionMemory
     /// <summary>True if this connection, or another one of its client, waits for memory.</summary>
     public bool IsClientWaiting => _budget.Transfers.HasWaiterOf(Client);
 
+    /// <summary>
+    /// True while the client's evicted connections still hold much. New streams must wait then, or the client could
+    /// reconnect faster than the node cleans up after it.
+    /// </summary>
+    public bool MustPause => _budget.Transfers.EvictedBytes > 0 && _budget.Clients.Find(Client)?.EvictedBytes > _budget.Transfers.CapacityBytes / 4;
+
     public Supervisor Supervisor => _budget.Clients.Supervisor;
 
     /// <summary>The HTTP/2 streams that the connection has opened lately.</summary>

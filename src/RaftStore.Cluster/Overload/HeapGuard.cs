@@ -16,6 +16,9 @@ internal sealed class HeapGuard(MemoryBudget budget, Func<long> measureHeap, Act
     /// <summary>The most memory beside the store and the pools that is plausible on a node of any size.</summary>
     private const long UnexplainedBytes = 512 << 20;
 
+    /// <summary>Closed connections get <see cref="ClosingTime"/> this often while they still have requests.</summary>
+    private const int MaxClosingWaits = 20;
+
     /// <summary>The time that closed connections get to end their requests.</summary>
     private static readonly TimeSpan ClosingTime = TimeSpan.FromMilliseconds(50);
 
@@ -109,7 +112,13 @@ internal sealed class HeapGuard(MemoryBudget budget, Func<long> measureHeap, Act
                 busy.Dequeue().Connection.Evict();
             }
 
-            await Task.Delay(ClosingTime, Supervisor.Time);
+            int waits = 0;
+            do
+            {
+                await Task.Delay(ClosingTime, Supervisor.Time);
+                waits++;
+            } while (budget.Transfers.EvictedBytes > 0 && waits < MaxClosingWaits);
+
             collectGarbage();
         }
     }

@@ -46,9 +46,6 @@ internal sealed class MemoryPool(int index, ClientLoads clients)
     private long _limitBytes;
     private long _anonymousBytes;
 
-    /// <summary>What evicted connections still hold. Their requests end in a moment.</summary>
-    private long _evictedBytes;
-
     private ITimer? _sweeper;
     private long _sweeps;
 
@@ -63,8 +60,11 @@ internal sealed class MemoryPool(int index, ClientLoads clients)
     /// <summary>What all connections hold, in bytes.</summary>
     public long UsedBytes { get; private set; }
 
+    /// <summary>The part of <see cref="UsedBytes"/> that evicted connections hold until their requests end.</summary>
+    public long EvictedBytes { get; private set; }
+
     /// <summary>
-    /// Only so much of <see cref="_evictedBytes"/> counts as free, because a write holds its memory until it is done.
+    /// Only so much of <see cref="EvictedBytes"/> counts as free, because a write holds its memory until it is done.
     /// </summary>
     private long MaxEvictedBytes => CapacityBytes / 2;
 
@@ -223,20 +223,19 @@ internal sealed class MemoryPool(int index, ClientLoads clients)
         ConnectionMemory connection = holding.Connection;
         UsedBytes += bytes;
         holding.ChangedAtSweep = _sweeps;
+        ClientLoad client = clients.GetOrAdd(connection.Client);
         if (connection.IsEvicted)
         {
-            _evictedBytes += bytes;
-            return;
+            EvictedBytes += bytes;
+            client.EvictedBytes += bytes;
         }
-
-        if (!connection.Client.HasLogin)
+        else
         {
-            _anonymousBytes += bytes;
+            _anonymousBytes += client.Id.HasLogin ? 0 : bytes;
+            client.HeldBytes[index] += bytes;
         }
 
-        ClientLoad client = clients.GetOrAdd(connection.Client);
-        client.HeldBytes[index] += bytes;
-        if (connection.HoldsMemory)
+        if (connection.HoldsMemory && !connection.IsEvicted)
         {
             client.Connections.Add(connection);
         }
@@ -268,7 +267,7 @@ internal sealed class MemoryPool(int index, ClientLoads clients)
     private bool Fits(Demand demand)
     {
         ConnectionMemory connection = demand.Holding.Connection;
-        long usedBytes = UsedBytes - Math.Min(_evictedBytes, MaxEvictedBytes) - demand.ReplacedBytes;
+        long usedBytes = UsedBytes - Math.Min(EvictedBytes, MaxEvictedBytes) - demand.ReplacedBytes;
         long freeBytes = CapacityBytes - usedBytes - demand.Bytes;
         if (freeBytes < 0 || connection.IsEvicted)
         {
@@ -310,7 +309,7 @@ internal sealed class MemoryPool(int index, ClientLoads clients)
     /// </summary>
     private bool IsModestBeside(MemoryHolding victim, MemoryHolding asking, long bytes)
     {
-        if (asking.Connection.IsEvicted || _evictedBytes >= MaxEvictedBytes)
+        if (asking.Connection.IsEvicted || EvictedBytes >= MaxEvictedBytes)
         {
             return false;
         }
@@ -326,7 +325,7 @@ internal sealed class MemoryPool(int index, ClientLoads clients)
     private bool GivesWay(MemoryHolding victim, Waiter waiter)
     {
         MemoryHolding asking = waiter.Permit.Holding;
-        if (_sweeps - waiter.SinceSweep < 2 || _evictedBytes >= MaxEvictedBytes)
+        if (_sweeps - waiter.SinceSweep < 2 || EvictedBytes >= MaxEvictedBytes)
         {
             return false;
         }
@@ -336,7 +335,7 @@ internal sealed class MemoryPool(int index, ClientLoads clients)
 
     private void EnforceLimit()
     {
-        while (UsedBytes - _evictedBytes > _limitBytes && FindVictim() is { } victim)
+        while (UsedBytes - EvictedBytes > _limitBytes && FindVictim() is { } victim)
         {
             victim.Connection.Evict();
         }

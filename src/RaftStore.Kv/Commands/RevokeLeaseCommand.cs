@@ -65,7 +65,7 @@ public readonly record struct RevokeLeaseCommand(long Id) : ICommand<RevokeLease
         state.Leases.Remove(lease);
 
         // A lease must always be able to end, so its keys are charged but never refused. LeaseTable.HasRoom bounds them.
-        entry.Meter.Charge(lease.KeySet.Count);
+        entry.Meter.Charge((long)CostMeter.DeleteCost * lease.KeySet.Count);
         IndexNode? likelyLeaf = null;
         foreach (byte[] key in lease.KeySet)
         {

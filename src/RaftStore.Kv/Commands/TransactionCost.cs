@@ -164,7 +164,7 @@ internal sealed class TransactionCost(
         // Overlapping deletes are merged, because a key is deleted only once.
         foreach (KvRange range in new RangeSet(deleted).Within(KvRange.From(default)))
         {
-            meter.Charge(store.CountLive(range));
+            meter.Charge(CostMeter.DeleteCost * store.CountLive(range));
             yield return null;
         }
     }

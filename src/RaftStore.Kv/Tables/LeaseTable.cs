@@ -88,7 +88,7 @@ internal sealed class LeaseTable : StateTable
     /// it holds only as many as one request may delete.
     /// </summary>
     internal bool HasRoom(KvLimits limits, long id, int moreKeys) =>
-        (long)_leases[id].KeySet.Count + moreKeys <= limits.MaxRequestCost;
+        (long)_leases[id].KeySet.Count + moreKeys <= limits.MaxRequestCost / CostMeter.DeleteCost;
 
     /// <summary>The first unused id at or above the given id.</summary>
     internal long FreeIdFrom(long id)

@@ -69,9 +69,9 @@ internal sealed class Http2FrameCountingReader(
         {
             _countedBytes = budget.Take(read.Buffer, _output.SentBytes, Environment.TickCount64);
             _isOverBudget = budget.IsFlood;
-            if (heap is not null && budget.NewStreams > 0)
+            if (budget.NewStreams > 0)
             {
-                await heap.AdmitAsync(_memory, budget.NewStreams);
+                await AdmitStreamsAsync(cancellationToken);
             }
         }
 
@@ -108,6 +108,26 @@ internal sealed class Http2FrameCountingReader(
 
     /// <inheritdoc/>
     public override ValueTask CompleteAsync(Exception? exception = null) => transport.Input.CompleteAsync(exception);
+
+    /// <summary>Kestrel allocates a stream before a handler can refuse it. So new streams wait here if they must.</summary>
+    private async Task AdmitStreamsAsync(CancellationToken cancellationToken)
+    {
+        if (budget.NewStreams == HeapGuard.StreamsPerCheck)
+        {
+            // In a burst, let the earlier streams run first.
+            await Task.Yield();
+        }
+
+        while (_memory.MustPause && !_memory.IsEvicted)
+        {
+            await Task.Delay(PollIntervalMs, cancellationToken);
+        }
+
+        if (heap is not null)
+        {
+            await heap.AdmitAsync(_memory, budget.NewStreams);
+        }
+    }
 
     /// <summary>
     /// Pauses reading, then closes the connection if it still exceeds the frame rate limit. While reading is paused,

@@ -47,7 +47,7 @@ internal static class OutcomeMapper
         new(
             ProblemType.RangeTooLarge,
             $"This request costs more than the {limit} that the setting requestCostMax allows, so nothing was "
-                + "changed. A key of a range costs 1 to read or delete, and more to compare or revert. Use fewer or "
+                + "changed. A key of a range costs 1 to read, 2 to delete, and more to compare or revert. Use fewer or "
                 + "smaller ranges in several requests, or raise the setting."
         );
 

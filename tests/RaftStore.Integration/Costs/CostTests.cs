@@ -45,9 +45,10 @@ public sealed class CostTests(ITestOutputHelper output)
     public async Task Writes_AsLargeAsTheDefaultsAllow_HoldUpOthersForAtMostTwoSecondsOfCpu()
     {
         const int Lease = 7;
-        int keys = Kv.KvLimits.Default.MaxRequestCost;
-        int reverted = keys / 9;
-        using MeteredCluster cluster = new(keys, maxMemory: "1500MiB");
+        int cost = Kv.KvLimits.Default.MaxRequestCost;
+        int keys = cost / 2;
+        int reverted = cost / 9;
+        using MeteredCluster cluster = new(cost, maxMemory: "768MiB");
         await cluster.StartAsync();
         AccountClient root = cluster.Root;
         await root.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Id = Lease, Ttl = 3600 });
