@@ -9,7 +9,7 @@ internal sealed class ConnectionMemory
     /// <summary>This much is not counted, so that a connection can always have a short request.</summary>
     public const int FreeBytes = 32 << 10;
 
-    /// <summary>The pool learns of streams and buffers in steps of this size, so few of them take its lock.</summary>
+    /// <summary>The pool learns of streams and buffers in steps of this size, which saves most of its work.</summary>
     public const int StepBytes = 64 << 10;
 
     private readonly MemoryBudget _budget;
@@ -55,7 +55,9 @@ internal sealed class ConnectionMemory
     /// True while the client's evicted connections still hold much. New streams must wait then, or the client could
     /// reconnect faster than the node cleans up after it.
     /// </summary>
-    public bool MustPause => _budget.Transfers.EvictedBytes > 0 && _budget.Clients.Find(Client)?.EvictedBytes > _budget.Transfers.CapacityBytes / 4;
+    public bool MustPause =>
+        _budget.Transfers.EvictedBytes > 0
+        && _budget.Clients.Find(Client)?.EvictedBytes > _budget.Transfers.CapacityBytes / 4;
 
     public Supervisor Supervisor => _budget.Clients.Supervisor;
 
@@ -135,8 +137,9 @@ internal sealed class ConnectionMemory
     /// <summary>Counts new work, such as a stream, if there is room. Release it with <see cref="AddWork"/>.</summary>
     public bool TryAddWork(long bytes)
     {
-        long missingBytes = RoundUp(CountedBytes + bytes) - _transfers.Bytes;
-        if (missingBytes > 0 && !_budget.Transfers.Admits(_transfers, missingBytes))
+        // Ask even if the present step has room, because memory that could not be refused may have begun that step.
+        long neededBytes = RoundUp(CountedBytes + bytes);
+        if (neededBytes > 0 && !_budget.Transfers.Admits(_transfers, Math.Max(0, neededBytes - _transfers.Bytes)))
         {
             return false;
         }

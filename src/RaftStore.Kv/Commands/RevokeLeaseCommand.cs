@@ -71,6 +71,7 @@ public readonly record struct RevokeLeaseCommand(long Id) : ICommand<RevokeLease
         {
             KeyLookupResult held = state.Versions.Find(key, likelyLeaf);
             likelyLeaf = held.After.Leaf;
+            state.Versions.Index.PrefetchAfter(held.After);
             KvInvariant.Check(held.Live?.Stamp.Lease == lease.Id, "a lease held a key that does not belong to it");
             state.Delete(held, hasExpired ? lease.Id : 0);
             yield return null;

@@ -80,10 +80,14 @@ public sealed class CostTests(ITestOutputHelper output)
                 Enumerable
                     .Range(0, count)
                     .Select(i => EtcdCaller.Bytes($"{prefix}{i * 7_919L % count:D7}"))
-                    .Select(key => new RequestOp { RequestPut = new() { Key = key, Lease = lease } }),
+                    .Select(key => new RequestOp
+                    {
+                        RequestPut = new() { Key = key, Lease = lease },
+                    }),
                 bytesEach: 64
             );
-        Task RevertAsync(long revision) => root.JsonAsync(HttpMethod.Post, "/v1/revert?prefix=r/", new { to = $"{revision}" });
+        Task RevertAsync(long revision) =>
+            root.JsonAsync(HttpMethod.Post, "/v1/revert?prefix=r/", new { to = $"{revision}" });
         async Task<long> RevisionAsync() => (await root.CallAsync(EtcdMethods.Status, new())).Header!.Revision;
     }
 

@@ -164,6 +164,32 @@ public sealed class MemoryPoolTests
         Assert.Equal(0, _budget.Transfers.UsedBytes);
     }
 
+    // Defect: each refused stream began a step, in which the next five were admitted.
+    [Fact]
+    public void Work_AfterARefusal_IsStillRefused()
+    {
+        _budget.Transfers.Resize(4 * ConnectionMemory.StepBytes);
+        ConnectionMemory greedy = Connect("greedy");
+        while (greedy.TryAddWork(12 << 10)) { }
+
+        greedy.AddWork(12 << 10);
+
+        Assert.False(greedy.TryAddWork(12 << 10));
+    }
+
+    [Fact]
+    public void Client_WhoseEvictedConnectionStillHoldsMuch_PausesAlone()
+    {
+        ConnectionMemory evicted = Connect("greedy");
+        MemoryPermit queuedWrite = evicted.TryAcquire(MemoryUse.Request, Capacity / 2)!;
+
+        evicted.Evict();
+
+        Assert.Equal((true, false), (Connect("greedy").MustPause, Connect("modest").MustPause));
+        queuedWrite.Dispose();
+        Assert.False(Connect("greedy").MustPause);
+    }
+
     [Fact]
     public void Work_OfAClosedConnection_StillCountsForItsClient()
     {
