@@ -13,6 +13,9 @@ internal sealed class CostMeter
     /// <summary>Deleting a key also drops the history that it displaces. Together, that took up to a microsecond.</summary>
     internal const int DeleteCost = 2;
 
+    /// <summary>The end of a lease must also look each key up.</summary>
+    internal const int RevokeCost = 3;
+
     /// <summary>The work of a read's time slice. It takes about as long as sending one chunk of a response.</summary>
     private const int SliceCost = 8192;
 

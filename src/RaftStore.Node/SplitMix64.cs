@@ -4,9 +4,8 @@ namespace RaftStore.Node;
 /// The finalizer of SplitMix64, in which every input bit affects every output bit. Unlike <see cref="HashCode"/>, it is
 /// the same in every process.
 /// </summary>
-public static class SplitMix64
+internal static class SplitMix64
 {
-    /// <summary>Scrambles a number. Different inputs give different results.</summary>
     public static ulong Mix(ulong value)
     {
         unchecked

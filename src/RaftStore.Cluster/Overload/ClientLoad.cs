@@ -8,7 +8,7 @@ namespace RaftStore.Cluster.Overload;
 /// Scans and writes have separate seats. A write holds its seat for a whole commit, so a time slice that waited for
 /// that seat would make a list as slow as the cluster's network.
 /// </remarks>
-internal sealed class ClientLoad : IDisposable
+internal sealed class ClientLoad
 {
     /// <summary>A client may owe this much without waiting, so an occasional costly request delays nothing.</summary>
     public static readonly TimeSpan Allowance = TimeSpan.FromSeconds(1);
@@ -19,22 +19,25 @@ internal sealed class ClientLoad : IDisposable
     /// </summary>
     public const int WriteSeats = 8;
 
-    public const string ScansName = "scans";
-    public const string WritesName = "long-writes";
-
     private readonly TimeProvider _time;
-    private readonly long _startedTimestamp;
 
-    /// <summary>When the debt will be paid off, in ticks since this object was created.</summary>
+    /// <summary>When the debt will be paid off, in ticks of the monotonic clock.</summary>
     private long _paidAtTicks;
 
-    public ClientLoad(ClientId id, int scanSeats, Supervisor supervisor, Action<QueuedRequest> resume)
+    public ClientLoad(ClientId id, ClientLoads clients)
     {
         Id = id;
-        _time = supervisor.Time;
-        _startedTimestamp = _time.GetTimestamp();
-        Scans = new(ScansName, AdaptiveLimit.Fixed(scanSeats), supervisor) { Owner = this, Resume = resume };
-        Writes = new(WritesName, AdaptiveLimit.Fixed(WriteSeats), supervisor) { Owner = this, Resume = resume };
+        _time = clients.Supervisor.Time;
+        Scans = NewLevel("scans", clients.Processors, clients.ScanTotals);
+        Writes = NewLevel("long-writes", WriteSeats, clients.WriteTotals);
+
+        PriorityLevel NewLevel(string name, int seats, QueueTotals totals) =>
+            new(name, AdaptiveLimit.Fixed(seats), clients.Supervisor)
+            {
+                Owner = this,
+                Totals = totals,
+                Resume = clients.Resume,
+            };
     }
 
     public ClientId Id { get; }
@@ -62,17 +65,10 @@ internal sealed class ClientLoad : IDisposable
     /// <summary>True if the client has neither long work nor debt.</summary>
     public bool IsIdle => !HasDebt && Scans.IsIdle && Writes.IsIdle;
 
-    private long NowTicks => _time.GetElapsedTime(_startedTimestamp).Ticks;
+    private long NowTicks => _time.GetElapsedTime(0).Ticks;
 
     /// <summary>The work that time has not paid off yet. Each second pays for one second.</summary>
     private long DebtTicks => Math.Max(0, Volatile.Read(ref _paidAtTicks) - NowTicks);
-
-    /// <inheritdoc/>
-    public void Dispose()
-    {
-        Scans.Dispose();
-        Writes.Dispose();
-    }
 
     public void AddDebt(TimeSpan debt) =>
         Volatile.Write(ref _paidAtTicks, Math.Max(_paidAtTicks, NowTicks) + debt.Ticks);

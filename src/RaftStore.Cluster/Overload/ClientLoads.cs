@@ -10,7 +10,7 @@ namespace RaftStore.Cluster.Overload;
 /// </remarks>
 /// <param name="processors">How many time slices of one client may run at once.</param>
 /// <param name="supervisor">Runs the timers.</param>
-internal sealed class ClientLoads(int processors, Supervisor supervisor) : IDisposable
+internal sealed class ClientLoads(int processors, Supervisor supervisor)
 {
     /// <summary>
     /// While short requests are slow, time slices cost this many times as much. A put passes through about ten threads
@@ -27,14 +27,16 @@ internal sealed class ClientLoads(int processors, Supervisor supervisor) : IDisp
     /// <summary>The clients that have had long work or debt since the last charge.</summary>
     private readonly HashSet<ClientLoad> _working = [];
 
-    // The totals of the clients that were forgotten.
-    private PriorityLevelStats _pastScans = new() { Seats = processors };
-    private PriorityLevelStats _pastWrites = new() { Seats = ClientLoad.WriteSeats };
-
     /// <summary>Guards the clients, and both pools of memory.</summary>
     public Lock Gate { get; } = new();
 
     public Supervisor Supervisor => supervisor;
+
+    public int Processors => processors;
+
+    public QueueTotals ScanTotals { get; } = new();
+
+    public QueueTotals WriteTotals { get; } = new();
 
     /// <summary>All known clients. The caller holds <see cref="Gate"/>.</summary>
     public IEnumerable<ClientLoad> All => _clients.Values;
@@ -47,26 +49,6 @@ internal sealed class ClientLoads(int processors, Supervisor supervisor) : IDisp
             lock (Gate)
             {
                 return [.. _working.SelectMany(load => new[] { load.Scans, load.Writes })];
-            }
-        }
-    }
-
-    /// <summary>For each kind of long work, the sums over all clients, and the seats that one client has.</summary>
-    public (string Level, PriorityLevelStats Load)[] Totals
-    {
-        get
-        {
-            lock (Gate)
-            {
-                PriorityLevelStats scans = _pastScans;
-                PriorityLevelStats writes = _pastWrites;
-                foreach (ClientLoad load in All)
-                {
-                    scans = scans.Plus(load.Scans.Load);
-                    writes = writes.Plus(load.Writes.Load);
-                }
-
-                return [(ClientLoad.ScansName, scans), (ClientLoad.WritesName, writes)];
             }
         }
     }
@@ -103,7 +85,7 @@ internal sealed class ClientLoads(int processors, Supervisor supervisor) : IDisp
     {
         if (!_clients.TryGetValue(client, out ClientLoad? load))
         {
-            load = new ClientLoad(client, processors, supervisor, Resume);
+            load = new ClientLoad(client, this);
             _clients.Add(client, load);
         }
 
@@ -116,9 +98,6 @@ internal sealed class ClientLoads(int processors, Supervisor supervisor) : IDisp
         if (load.Connections.Count == 0 && load.EvictedBytes == 0 && !_working.Contains(load))
         {
             _clients.Remove(load.Id);
-            _pastScans = _pastScans.Plus(load.Scans.Load with { UsedSeats = 0, Waiting = 0 });
-            _pastWrites = _pastWrites.Plus(load.Writes.Load with { UsedSeats = 0, Waiting = 0 });
-            load.Dispose();
         }
     }
 
@@ -163,18 +142,6 @@ internal sealed class ClientLoads(int processors, Supervisor supervisor) : IDisp
             }
 
             charged.AddDebt(cost * debtors);
-        }
-    }
-
-    /// <inheritdoc/>
-    public void Dispose()
-    {
-        lock (Gate)
-        {
-            foreach (ClientLoad load in All)
-            {
-                load.Dispose();
-            }
         }
     }
 

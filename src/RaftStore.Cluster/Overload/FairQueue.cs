@@ -1,30 +1,17 @@
-using System.Runtime.InteropServices;
-using RaftStore.Node;
-
 namespace RaftStore.Cluster.Overload;
 
-/// <summary>
-/// Orders waiting requests by weighted fair queuing over shuffle-sharded queues. Deterministic, and not thread-safe.
-/// </summary>
+/// <summary>Orders waiting requests by weighted fair queuing. Deterministic, and not thread-safe.</summary>
 /// <remarks>
-/// Each connection is hashed to a few FIFO queues, as in Kubernetes' API Priority and Fairness (KEP-1040). A request
-/// joins its connection's shortest queue. The queue with the earliest virtual finish time is served next (Demers,
-/// Keshav and Shenker, 1989). A request's cost is multiplied by the number of queues that its client occupies, so more
-/// connections do not give a client a larger share.
+/// Each connection has a FIFO queue. The queue with the earliest virtual finish time is served next (Demers, Keshav and
+/// Shenker, 1989). A request's cost is multiplied by the number of its client's active queues, so more connections do
+/// not give a client a larger share.
 /// </remarks>
 internal sealed class FairQueue
 {
-    /// <summary>
-    /// Bits in a queue number. If 500 other connections are busy, a connection has a 0.2 % chance of sharing all its
-    /// queues with them. The chance that two given connections are hashed to exactly the same queues is below 1e-13.
-    /// </summary>
-    private const int QueueBits = 13;
+    private readonly Dictionary<RequestFlowId, FlowQueue> _queues = [];
 
-    /// <summary>The number of queues that each connection may use.</summary>
-    private const int HandSize = 4;
-
-    private readonly Dictionary<int, FlowQueue> _queues = [];
-    private readonly Dictionary<ClientId, ClientQueueUsage> _clients = [];
+    /// <summary>How many active queues each client has.</summary>
+    private readonly Dictionary<ClientId, int> _activeByClient = [];
 
     /// <summary>
     /// The queues that have requests, by the virtual finish time of their first request. Ties are served in the
@@ -39,10 +26,6 @@ internal sealed class FairQueue
     /// <summary>The number of waiting requests.</summary>
     public int Count { get; private set; }
 
-    /// <summary>How many requests of each client are waiting.</summary>
-    public IEnumerable<(ClientId Client, int Waiting)> Clients =>
-        _clients.Where(client => client.Value.Waiting > 0).Select(client => (client.Key, client.Value.Waiting));
-
     /// <summary>The queues that have requests, in no particular order.</summary>
     public IEnumerable<FlowQueue> ActiveQueues => _active.UnorderedItems.Select(item => item.Element);
 
@@ -51,12 +34,19 @@ internal sealed class FairQueue
 
     public void Enqueue(QueuedRequest request)
     {
-        FlowQueue queue = request.Queue = ShortestQueue(request.Flow.Connection);
+        if (!_queues.TryGetValue(request.Flow, out FlowQueue? queue))
+        {
+            queue = new FlowQueue();
+            _queues.Add(request.Flow, queue);
+        }
+
+        request.Queue = queue;
         queue.Requests.Enqueue(request);
-        Account(request, 1);
+        Count++;
         if (queue.Requests.Count == 1)
         {
-            Activate(queue);
+            _activeByClient[request.Flow.Client] = _activeByClient.GetValueOrDefault(request.Flow.Client) + 1;
+            Schedule(queue);
         }
     }
 
@@ -69,7 +59,8 @@ internal sealed class FairQueue
         _virtualTime = Math.Max(_virtualTime, queue.Start);
 
         // Finish is above Start only if an extra cost was charged after the queue was scheduled. Keep that charge.
-        queue.Finish = Math.Max(queue.Start, queue.Finish) + (queue.First.Cost * queue.Weight);
+        queue.Finish = Math.Max(queue.Start, queue.Finish);
+        queue.Charge(queue.First.Cost);
         return RemoveFirst(queue);
     }
 
@@ -81,96 +72,51 @@ internal sealed class FairQueue
     }
 
     /// <summary>
-    /// Resets the cost charged to each queue, and frees the queues' memory. Call this method only if no request is
-    /// waiting.
+    /// Drops the empty queues whose costs no longer matter: all of them once nobody waits, because the overload is over.
     /// </summary>
-    public void Reset()
+    public void Trim()
     {
-        _queues.Clear();
-        _queues.TrimExcess();
-    }
-
-    /// <summary>
-    /// Returns the connection's shortest queue, or the first of them if there is a tie. A connection that sends one
-    /// request at a time keeps using the same queue, so it cannot escape the cost of its earlier requests.
-    /// </summary>
-    private FlowQueue ShortestQueue(int connection)
-    {
-        FlowQueue? shortest = null;
-
-        // The hand is the connection's set of queues. Each group of bits in the hash is the number of one of them.
-        ulong hand = SplitMix64.Mix(unchecked((ulong)connection));
-        for (int i = 0; i < HandSize; i++, hand >>= QueueBits)
+        foreach ((RequestFlowId flow, FlowQueue queue) in _queues)
         {
-            int number = (int)(hand % (1 << QueueBits));
-            ref FlowQueue? queue = ref CollectionsMarshal.GetValueRefOrAddDefault(_queues, number, out _);
-            queue ??= new FlowQueue();
-            if (shortest is null || queue.Cost < shortest.Cost)
+            if (Count == 0 || (queue.Requests.Count == 0 && queue.Finish <= _virtualTime))
             {
-                shortest = queue;
+                _queues.Remove(flow);
             }
         }
-
-        return shortest!;
     }
 
-    private void Account(QueuedRequest request, int sign)
+    private void Schedule(FlowQueue queue)
     {
-        Count += sign;
-        request.Queue!.Cost += sign * request.Cost;
-        ChangeClient(request.Flow.Client, waiting: sign, queues: 0);
-    }
-
-    /// <summary>
-    /// Schedules a queue's first request. The client that sent the first request now counts as occupying this queue.
-    /// </summary>
-    private void Activate(FlowQueue queue)
-    {
-        queue.Weight = ChangeClient(queue.First.Flow.Client, waiting: 0, queues: 1);
+        queue.Weight = _activeByClient[queue.First.Flow.Client];
         queue.Start = Math.Max(_virtualTime, queue.Finish);
         _active.Enqueue(queue, (queue.Start + (queue.First.Cost * queue.Weight), _sequence++));
     }
 
-    /// <summary>Removes a queue's first request, and schedules the next one, if there is one.</summary>
     private QueuedRequest RemoveFirst(FlowQueue queue)
     {
         QueuedRequest request = queue.Requests.Dequeue();
-        Account(request, -1);
-        ChangeClient(request.Flow.Client, waiting: 0, queues: -1);
+        Count--;
         if (queue.Requests.Count > 0)
         {
-            Activate(queue);
+            Schedule(queue);
+        }
+        else if (--_activeByClient[request.Flow.Client] == 0)
+        {
+            _activeByClient.Remove(request.Flow.Client);
         }
 
         return request;
     }
 
-    /// <returns>How many queues the client occupies after the change.</returns>
-    private int ChangeClient(ClientId client, int waiting, int queues)
-    {
-        ref ClientQueueUsage load = ref CollectionsMarshal.GetValueRefOrAddDefault(_clients, client, out _);
-        ClientQueueUsage changed = load = new ClientQueueUsage(load.Waiting + waiting, load.Queues + queues);
-        if (changed == default)
-        {
-            _clients.Remove(client);
-        }
-
-        return changed.Queues;
-    }
-
-    /// <summary>One FIFO queue.</summary>
+    /// <summary>The waiting requests of one connection.</summary>
     internal sealed class FlowQueue
     {
         public Queue<QueuedRequest> Requests { get; } = [];
 
         public QueuedRequest First => Requests.Peek();
 
-        /// <summary>The total cost of the waiting requests.</summary>
-        public long Cost { get; set; }
-
         /// <summary>
-        /// The factor by which this queue's request costs are multiplied. Each time this queue is scheduled, its weight
-        /// is set to the number of queues that its client occupies.
+        /// The factor by which this queue's costs are multiplied: its client's active queues when it was last scheduled.
         /// </summary>
         public int Weight { get; set; }
 
@@ -180,9 +126,7 @@ internal sealed class FairQueue
         /// <summary>The virtual finish time of the last request dispatched from this queue.</summary>
         public long Finish { get; set; }
 
-        /// <summary>Charges a cost that became known after the request was dispatched.</summary>
+        /// <summary>Delays the queue's later requests by a cost, which may have become known only afterwards.</summary>
         public void Charge(long cost) => Finish += cost * Weight;
     }
-
-    private readonly record struct ClientQueueUsage(int Waiting, int Queues);
 }

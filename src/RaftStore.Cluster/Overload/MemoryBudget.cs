@@ -22,9 +22,6 @@ internal sealed class MemoryBudget
         Resize();
     }
 
-    /// <summary>Raised when the shares have changed.</summary>
-    public event Action? Resized;
-
     /// <summary>
     /// The default for <c>--max-memory</c>, in bytes: the runtime's heap limit. In a container, the heap limit defaults
     /// to three quarters of the container's memory. Outside a container, the default is all of the machine's memory,
@@ -60,7 +57,6 @@ internal sealed class MemoryBudget
             Volatile.Write(ref _storeBytes, roundedBytes);
             Volatile.Write(ref _maxValueBytes, maxValueBytes);
             Resize();
-            Resized?.Invoke();
         }
     }
 

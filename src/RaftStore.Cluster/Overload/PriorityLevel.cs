@@ -14,18 +14,14 @@ internal readonly record struct PriorityLevelStats(
     long Queued,
     long Rejected,
     TimeSpan Waited
-)
+);
+
+/// <summary>The counters of <see cref="PriorityLevelStats"/>. All clients' levels of one kind share them.</summary>
+internal sealed class QueueTotals
 {
-    /// <summary>Adds all figures of another level but its limit.</summary>
-    public PriorityLevelStats Plus(PriorityLevelStats other) =>
-        new(
-            Seats,
-            UsedSeats + other.UsedSeats,
-            Waiting + other.Waiting,
-            Queued + other.Queued,
-            Rejected + other.Rejected,
-            Waited + other.Waited
-        );
+    public long Queued;
+    public long Rejected;
+    public long WaitedUs;
 }
 
 /// <summary>
@@ -42,7 +38,7 @@ internal readonly record struct PriorityLevelStats(
 /// little traffic. A level for long work belongs to one client (<see cref="Owner"/>). It has no reserve, and starts
 /// nothing while that client must wait for its debt.
 /// </remarks>
-internal sealed class PriorityLevel : IDisposable
+internal sealed class PriorityLevel
 {
     /// <summary>How often waiting requests are checked for timeouts.</summary>
     private static readonly TimeSpan SweepInterval = TimeSpan.FromMilliseconds(50);
@@ -50,10 +46,7 @@ internal sealed class PriorityLevel : IDisposable
     private readonly Lock _gate = new();
     private readonly FairQueue _fairQueue = new();
     private readonly AdaptiveLimit _limit;
-    private readonly TimeProvider _time;
-    private readonly ITimer _sweeper;
-    private readonly long _startedTimestamp;
-    private readonly long _startedUs;
+    private readonly long _offsetUs;
 
     // The seats in use within the limit, and in the reserve above it.
     private long _usedSeats;
@@ -61,9 +54,8 @@ internal sealed class PriorityLevel : IDisposable
 
     // A copy of the queue's length that can be read without the lock.
     private int _waiting;
-    private bool _isSweeping;
+    private ITimer? _sweeper;
     private long _slowUntilUs;
-    private (long Queued, long Rejected, long WaitedUs) _totals;
 
     /// <summary>Creates an idle level.</summary>
     /// <param name="name">The name in metrics and messages.</param>
@@ -74,14 +66,13 @@ internal sealed class PriorityLevel : IDisposable
         Name = name;
         Supervisor = supervisor;
         _limit = limit;
-        _time = supervisor.Time;
-        _startedTimestamp = _time.GetTimestamp();
-        _startedUs = _time.GetUtcNow().ToUnixTimeMilliseconds() * 1000;
-        _sweeper = supervisor.StartTimer(Job.QueueSweep, Sweep, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        _offsetUs = (supervisor.Time.GetUtcNow().ToUnixTimeMilliseconds() * 1000) - NowUs;
     }
 
     /// <summary>The name in metrics and messages.</summary>
     public string Name { get; }
+
+    public QueueTotals Totals { get; init; } = new();
 
     /// <summary>The client whose long work this level runs; null if all clients share the level.</summary>
     public ClientLoad? Owner { get; init; }
@@ -110,9 +101,9 @@ internal sealed class PriorityLevel : IDisposable
                     Limit,
                     _usedSeats + _usedReserve,
                     _fairQueue.Count,
-                    _totals.Queued,
-                    _totals.Rejected,
-                    TimeSpan.FromMicroseconds(_totals.WaitedUs)
+                    Totals.Queued,
+                    Totals.Rejected,
+                    TimeSpan.FromMicroseconds(Totals.WaitedUs)
                 );
             }
         }
@@ -126,7 +117,7 @@ internal sealed class PriorityLevel : IDisposable
     public Action<QueuedRequest> Resume { get; init; } = static request => request.Schedule();
 
     /// <summary>The current time on a monotonic clock, in microseconds since approximately 1970.</summary>
-    public long NowUs => _startedUs + (_time.GetElapsedTime(_startedTimestamp).Ticks / TimeSpan.TicksPerMicrosecond);
+    public long NowUs => _offsetUs + (Supervisor.Time.GetElapsedTime(0).Ticks / TimeSpan.TicksPerMicrosecond);
 
     private TimeSpan DebtWait => Owner?.Wait ?? TimeSpan.Zero;
 
@@ -145,16 +136,13 @@ internal sealed class PriorityLevel : IDisposable
     }
 
     /// <summary>How many requests of each client are waiting.</summary>
-    public (ClientId Client, int Waiting)[] WaitingClients()
+    public KeyValuePair<ClientId, int>[] WaitingClients()
     {
         lock (_gate)
         {
-            return [.. _fairQueue.Clients];
+            return [.. _fairQueue.ActiveQueues.SelectMany(queue => queue.Requests).CountBy(one => one.Flow.Client)];
         }
     }
-
-    /// <inheritdoc/>
-    public void Dispose() => _sweeper.Dispose();
 
     public void Enqueue(QueuedRequest request)
     {
@@ -162,7 +150,7 @@ internal sealed class PriorityLevel : IDisposable
         {
             request.ArrivedUs = NowUs;
             _fairQueue.Enqueue(request);
-            _totals.Queued++;
+            Interlocked.Increment(ref Totals.Queued);
 
             // A request that would be served next, and is cheap enough to fit in the reserve, starts at once.
             if (_fairQueue.Next == request && Volatile.Read(ref _usedReserve) + request.Cost <= ReserveSeats)
@@ -173,11 +161,8 @@ internal sealed class PriorityLevel : IDisposable
             // Interlocked.Exchange is a full memory barrier, which prevents a lost wake-up. Either a concurrent Release
             // sees this request waiting, or the Dispatch call below sees the released seats.
             Interlocked.Exchange(ref _waiting, _fairQueue.Count);
+            _sweeper ??= Supervisor.StartTimer(Job.QueueSweep, Sweep, SweepInterval, SweepInterval);
             Dispatch(request.ArrivedUs);
-            if (!_isSweeping)
-            {
-                _isSweeping = _sweeper.Change(SweepInterval, SweepInterval);
-            }
         }
     }
 
@@ -206,7 +191,7 @@ internal sealed class PriorityLevel : IDisposable
     private ConcurrencyPermit Take(long cost, long nowUs, FairQueue.FlowQueue? queue = null, bool isReserve = false)
     {
         Interlocked.Add(ref isReserve ? ref _usedReserve : ref _usedSeats, cost);
-        return new ConcurrencyPermit(this, cost, nowUs, queue) { IsReserve = isReserve };
+        return new ConcurrencyPermit(this, cost, nowUs, queue, isReserve);
     }
 
     private void Start(QueuedRequest request, long nowUs, bool isReserve)
@@ -218,8 +203,7 @@ internal sealed class PriorityLevel : IDisposable
         }
 
         request.Seats = Take(request.Cost, nowUs, request.Queue, isReserve);
-        _totals.WaitedUs += nowUs - request.ArrivedUs;
-        Resume(request);
+        EndWait(request, nowUs);
     }
 
     private void Dispatch(long nowUs)
@@ -234,18 +218,20 @@ internal sealed class PriorityLevel : IDisposable
         if (_fairQueue.Count > 0 && wait > TimeSpan.Zero && wait < SweepInterval)
         {
             // Sweep as soon as the wait ends. Round up, because timers count whole milliseconds.
-            _isSweeping = _sweeper.Change(
-                TimeSpan.FromMilliseconds(Math.Ceiling(wait.TotalMilliseconds)),
-                SweepInterval
-            );
+            _sweeper?.Change(TimeSpan.FromMilliseconds(Math.Ceiling(wait.TotalMilliseconds)), SweepInterval);
         }
     }
 
     private void Reject(QueuedRequest request, long nowUs)
     {
         request.IsRejected = true;
-        _totals.Rejected++;
-        _totals.WaitedUs += nowUs - request.ArrivedUs;
+        Interlocked.Increment(ref Totals.Rejected);
+        EndWait(request, nowUs);
+    }
+
+    private void EndWait(QueuedRequest request, long nowUs)
+    {
+        Interlocked.Add(ref Totals.WaitedUs, nowUs - request.ArrivedUs);
         Resume(request);
     }
 
@@ -270,12 +256,11 @@ internal sealed class PriorityLevel : IDisposable
             }
 
             Dispatch(nowUs);
+            _fairQueue.Trim();
             if (_fairQueue.Count == 0)
             {
-                // The overload is over, so the queues' accumulated costs no longer matter.
-                _fairQueue.Reset();
-                _isSweeping = false;
-                _sweeper.Change(Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+                _sweeper?.Dispose();
+                _sweeper = null;
             }
         }
     }

@@ -114,27 +114,15 @@ internal sealed class QueuedRequest(PriorityLevel level, RequestFlowId flow, lon
 }
 
 /// <summary>The seats of one running request. A default instance holds no seats.</summary>
-internal readonly struct ConcurrencyPermit
+/// <param name="IsReserve">True if the permit uses the extra capacity that is reserved for cheap requests.</param>
+internal readonly record struct ConcurrencyPermit(
+    PriorityLevel? Level,
+    long Count,
+    long GrantedUs,
+    FairQueue.FlowQueue? Queue,
+    bool IsReserve
+)
 {
-    private readonly PriorityLevel? _level;
-
-    public ConcurrencyPermit(PriorityLevel level, long count, long grantedUs, FairQueue.FlowQueue? queue)
-    {
-        _level = level;
-        Count = count;
-        GrantedUs = grantedUs;
-        Queue = queue;
-    }
-
-    public long Count { get; }
-
-    public long GrantedUs { get; }
-
-    public FairQueue.FlowQueue? Queue { get; }
-
-    /// <summary>True if the permit uses the extra capacity that is reserved for cheap requests.</summary>
-    public bool IsReserve { get; init; }
-
     /// <summary>Gives the seats back. Call this exactly once.</summary>
     /// <param name="isSample">
     /// True if the request's latency reflects the cluster's load, and should be used to adapt the limit.
@@ -142,5 +130,5 @@ internal readonly struct ConcurrencyPermit
     /// <param name="extraCost">
     /// How much more the request cost than was first estimated. The extra cost delays later requests in the same queue.
     /// </param>
-    public void Release(bool isSample, long extraCost = 0) => _level?.Release(this, isSample, extraCost);
+    public void Release(bool isSample, long extraCost = 0) => Level?.Release(this, isSample, extraCost);
 }

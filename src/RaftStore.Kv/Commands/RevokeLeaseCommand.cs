@@ -65,13 +65,12 @@ public readonly record struct RevokeLeaseCommand(long Id) : ICommand<RevokeLease
         state.Leases.Remove(lease);
 
         // A lease must always be able to end, so its keys are charged but never refused. LeaseTable.HasRoom bounds them.
-        entry.Meter.Charge((long)CostMeter.DeleteCost * lease.KeySet.Count);
+        entry.Meter.Charge((long)CostMeter.RevokeCost * lease.KeySet.Count);
         IndexNode? likelyLeaf = null;
         foreach (byte[] key in lease.KeySet)
         {
             KeyLookupResult held = state.Versions.Find(key, likelyLeaf);
             likelyLeaf = held.After.Leaf;
-            state.Versions.Index.PrefetchAfter(held.After);
             KvInvariant.Check(held.Live?.Stamp.Lease == lease.Id, "a lease held a key that does not belong to it");
             state.Delete(held, hasExpired ? lease.Id : 0);
             yield return null;

@@ -85,10 +85,10 @@ internal sealed class LeaseTable : StateTable
 
     /// <summary>
     /// True if an existing lease may get this many more keys. Its end deletes them all at once and cannot be refused, so
-    /// it holds only as many as one request may delete.
+    /// it may cost only as much as one request.
     /// </summary>
     internal bool HasRoom(KvLimits limits, long id, int moreKeys) =>
-        (long)_leases[id].KeySet.Count + moreKeys <= limits.MaxRequestCost / CostMeter.DeleteCost;
+        (long)_leases[id].KeySet.Count + moreKeys <= limits.MaxRequestCost / CostMeter.RevokeCost;
 
     /// <summary>The first unused id at or above the given id.</summary>
     internal long FreeIdFrom(long id)

@@ -12,7 +12,7 @@ namespace RaftStore.Server.Checks;
 internal sealed class AccessControl(
     RequestAuthenticator authenticator,
     Authorizer permissions,
-    ClientLimits limits,
+    RequestRateLimiter limits,
     FairQueuing fairness,
     AuditLog? log = null
 )

@@ -8,7 +8,6 @@ using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Limits;
 using RaftStore.Cluster.Overload;
 using RaftStore.Server.Overload;
-using RaftStore.Services.Overload;
 
 namespace RaftStore.Server.Connections;
 
@@ -25,36 +24,24 @@ internal sealed class ClientConnections
     private const int MaxMetricsConnections = 32;
 
     private readonly NodeService _node;
-    private readonly ClientLimits _clients;
     private readonly ServerSettings _settings;
     private readonly ILogger _log;
     private readonly int _maxByFiles;
     private readonly ConnectionLimiter _metricsLimiter;
-    private readonly HeapGuard? _heap;
+    private readonly MemoryGuard? _guard;
     private readonly LogThrottle _evictions = new(intervalMs: 10_000);
 
     /// <summary>
     /// Derives the limits from the settings, the memory, and the number of files that the process may open.
     /// </summary>
-    public ClientConnections(
-        NodeHost host,
-        NodeService node,
-        ClientLimits clients,
-        ServerSettings settings,
-        ILoggerFactory loggers
-    )
+    public ClientConnections(NodeHost host, NodeService node, ServerSettings settings, ILoggerFactory loggers)
     {
         _node = node;
-        _clients = clients;
         _settings = settings;
         _log = loggers.CreateLogger("RaftStore.Http");
         if (host.Tuning is { } tuning)
         {
-            _heap = new HeapGuard(
-                node.Budget,
-                () => GC.GetTotalMemory(forceFullCollection: false),
-                tuning.CollectGarbage
-            );
+            _guard = new MemoryGuard(node.Budget, () => Environment.WorkingSet, tuning.CollectGarbage);
         }
 
         _maxByFiles = OpenFileLimit.MaxConnections(
@@ -65,21 +52,30 @@ internal sealed class ClientConnections
 
         // Kestrel's connection limit applies to each --listen address separately. Use one limit for all addresses
         // instead, because they share the process's memory and file descriptors.
-        Limiter = new ConnectionLimiter(_log);
-        _metricsLimiter = new ConnectionLimiter(_log);
-        _metricsLimiter.Resize(MaxMetricsConnections, "on --metrics-listen");
-        node.Budget.Resized += Resize;
-        Resize();
+        Limiter = new ConnectionLimiter(_log, () => Limit, settings.MaxClientConnections);
+        _metricsLimiter = new ConnectionLimiter(_log, () => (MaxMetricsConnections, "metrics-listen"));
     }
 
     /// <summary>Counts the connections to <c>--listen</c>.</summary>
     public ConnectionLimiter Limiter { get; }
 
     /// <summary>
-    /// The name of the limit that <see cref="Limiter"/> enforces: <c>open-files</c>, <c>max-memory</c> or
+    /// How many connections <see cref="Limiter"/> allows now, and why: <c>open-files</c>, <c>max-memory</c> or
     /// <c>connection-limit</c>.
     /// </summary>
-    public string LimitedBy { get; private set; } = "";
+    public (int Count, string Source) Limit
+    {
+        get
+        {
+            long maxByMemory = _node.Budget.Shares.MaxConnections(HasTls);
+            if (maxByMemory < _maxByFiles)
+            {
+                return ((int)maxByMemory, "max-memory");
+            }
+
+            return (_maxByFiles, _maxByFiles < _settings.MaxConnections ? "open-files" : "connection-limit");
+        }
+    }
 
     private Supervisor Supervisor => _node.Host.Supervisor;
 
@@ -118,26 +114,6 @@ internal sealed class ClientConnections
     private static IPAddress AddressOf(ConnectionContext connection) =>
         (connection.RemoteEndPoint as IPEndPoint)?.Address ?? IPAddress.None;
 
-    private void Resize()
-    {
-        int limit = (int)Math.Min(_maxByFiles, _node.Budget.Shares.MaxConnections(HasTls));
-        if (limit < _maxByFiles)
-        {
-            LimitedBy = "max-memory";
-            Limiter.Resize(limit, "--max-memory");
-        }
-        else if (limit < _settings.MaxConnections)
-        {
-            LimitedBy = "open-files";
-            Limiter.Resize(limit, "the limit on open files, ulimit -n");
-        }
-        else
-        {
-            LimitedBy = "connection-limit";
-            Limiter.Resize(limit, "--connection-limit");
-        }
-    }
-
     private CancellationTokenRegistration AbortOnFailure(ConnectionContext connection) =>
         _node.Failed.UnsafeRegister(static state => ((ConnectionContext)state!).Abort(), connection);
 
@@ -151,48 +127,35 @@ internal sealed class ClientConnections
 
     private async Task AdmitAsync(ConnectionContext connection, ConnectionDelegate next)
     {
-        // A connection needs two permits: one within its client's limit, and then one within the node's limit.
-        ClientId client = ClientId.OfAddress(AddressOf(connection));
-        IDisposable? clientPermit = _clients.TakeConnection(client);
-        using ConnectionPermits permits = new(
-            clientPermit is null ? null : Limiter.TryAcquire(connection, AddressOf(connection)),
-            clientPermit,
-            Supervisor
-        );
-        if (clientPermit is null)
+        using IDisposable? slot = Limiter.TryAcquire(connection, AddressOf(connection));
+        if (slot is null)
         {
-            Limiter.NoteLimit(
-                "--client-connection-limit",
-                _settings.MaxClientConnections,
-                AddressOf(connection),
-                _settings.MaxClientConnections
-            );
+            return;
         }
 
-        if (permits.IsGranted)
+        using CancellationTokenRegistration abort = AbortOnFailure(connection);
+        using PendingConnection opening = new(connection);
+        try
         {
-            using CancellationTokenRegistration abort = AbortOnFailure(connection);
-            using PendingConnection opening = new(connection);
-            try
+            ClientPipeWriter.Attach(connection, OpenMemory(connection), _node.Clients);
+            if (!HasTls)
             {
-                ClientPipeWriter.Attach(connection, OpenMemory(connection, client), _node.Clients);
-                if (!HasTls)
-                {
-                    await Http2Detection.DetectAsync(connection, KeepAliveTimeout, Supervisor.Time);
-                }
+                await Http2Detection.DetectAsync(connection, KeepAliveTimeout, Supervisor.Time);
+            }
 
-                await next(connection);
-            }
-            catch (Exception exception) when (exception is IOException or SocketException)
-            {
-                // The client has disconnected.
-            }
+            await next(connection);
+        }
+        catch (Exception exception) when (exception is IOException or SocketException)
+        {
+            // The client has disconnected.
         }
     }
 
     /// <summary>Charges a connection's flat price until it is closed.</summary>
-    private ConnectionMemory OpenMemory(ConnectionContext connection, ClientId client)
+    private ConnectionMemory OpenMemory(ConnectionContext connection)
     {
+        ClientId client = ClientId.OfAddress(AddressOf(connection));
+
         // The abort runs on the thread pool, because whoever evicts holds locks.
         ConnectionMemory memory = new(_node.Budget, client, () => Supervisor.Post(Job.Connection, Abort));
         connection.Features.Set(memory);
@@ -232,9 +195,12 @@ internal sealed class ClientConnections
             return next(connection);
         }
 
-        int maxStreams = _node.Budget.Shares.MaxStreams;
-        connection.Features.Set(new LongRunningRequestLimiter(maxStreams));
-        Http2FrameCountingReader.Attach(connection, maxStreams, _heap, _log);
+        // Kestrel 10.0 may never finish a closed HTTP/2 connection after a flood of resets, so its slot ends earlier.
+        connection.ConnectionClosed.Register(
+            connection.Features.GetRequiredFeature<ConnectionLimiter.ConnectionSlot>().Dispose
+        );
+        connection.Features.Set(new LongRunningLimitMiddleware.StreamCount());
+        Http2FrameCountingReader.Attach(connection, _node.Budget.Shares.MaxStreams, _guard, _log);
         MeteredMemoryPool buffers = MeteredMemoryPool.Attach(connection);
         return CoalescingWriter.ServeAsync(connection, () => buffers.UnsentResponses, next);
     }
@@ -249,25 +215,19 @@ internal sealed class ClientConnections
         Socket socket = connection.Features.GetRequiredFeature<IConnectionSocketFeature>().Socket;
         ConnectionLimiter.ConnectionSlot slot =
             connection.Features.GetRequiredFeature<ConnectionLimiter.ConnectionSlot>();
-        OnHeartbeat(connection, () =>
+
+        // One heartbeat serves all connections, so an exception would skip the timeouts of the others.
+        connection
+            .Features.GetRequiredFeature<IConnectionHeartbeatFeature>()
+            .OnHeartbeat(_ => Supervisor.TryRun(Job.Connection, Check, _ => connection.Abort()), connection);
+
+        void Check()
         {
             if (slot.IsBusy && ClientSocketOptions.HasClientLeft(socket))
             {
                 Supervisor.Post(Job.Connection, connection.Abort);
             }
-        });
-    }
-
-    /// <summary>
-    /// Runs a check once a second. One heartbeat serves all connections, so an exception would skip the timeouts of the
-    /// others.
-    /// </summary>
-    private void OnHeartbeat(ConnectionContext connection, Action check)
-    {
-        Action<Exception> abort = _ => connection.Abort();
-        connection
-            .Features.GetRequiredFeature<IConnectionHeartbeatFeature>()
-            .OnHeartbeat(_ => Supervisor.TryRun(Job.Connection, check, abort), connection);
+        }
     }
 
     private sealed class MetricsFeature;

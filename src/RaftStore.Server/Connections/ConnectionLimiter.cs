@@ -1,5 +1,4 @@
 using System.Net;
-using System.Runtime.InteropServices;
 using Microsoft.AspNetCore.Connections;
 using RaftStore.Cluster.Limits;
 
@@ -10,7 +9,12 @@ namespace RaftStore.Server.Connections;
 /// connection from the address with the most connections. Eviction ensures that a client that leaks connections cannot
 /// lock out health probes or other clients. Thread-safe.
 /// </summary>
-internal sealed class ConnectionLimiter(ILogger log)
+/// <param name="limit">
+/// Returns the present limit, which is at least 1, and the setting or resource behind it. If it falls, open connections
+/// stay.
+/// </param>
+/// <param name="maxPerAddress"><c>--client-connection-limit</c>; 0 for none.</param>
+internal sealed class ConnectionLimiter(ILogger log, Func<(int Count, string Source)> limit, int maxPerAddress = 0)
 {
     /// <summary>
     /// How long a connection must be idle before it may be evicted for an address that has about as many connections,
@@ -21,49 +25,40 @@ internal sealed class ConnectionLimiter(ILogger log)
     private readonly Lock _gate = new();
     private readonly Dictionary<IPAddress, HashSet<ConnectionSlot>> _byAddress = [];
     private readonly LogThrottle _warnings = new(intervalMs: 10_000);
-    private long _closedCount;
-    private string _source = "";
-
-    /// <summary>The maximum number of connections.</summary>
-    public int Limit { get; private set; }
 
     /// <summary>The number of open connections.</summary>
     public int Count { get; private set; }
 
     /// <summary>How many connections were refused or evicted.</summary>
-    public long ClosedCount => Interlocked.Read(ref _closedCount);
-
-    /// <summary>Sets the limit. Open connections stay open, even if there are more of them.</summary>
-    /// <param name="limit">The maximum number of connections; at least 1.</param>
-    /// <param name="source">Names the setting or resource that determines the limit, for log messages.</param>
-    public void Resize(int limit, string source)
-    {
-        lock (_gate)
-        {
-            Limit = limit;
-            _source = source;
-        }
-    }
+    public long ClosedCount { get; private set; }
 
     /// <summary>Counts a connection until the result is disposed of.</summary>
     /// <returns>Null if the connection is refused.</returns>
-    public IDisposable? TryAcquire(ConnectionContext connection, IPAddress address)
+    public ConnectionSlot? TryAcquire(ConnectionContext connection, IPAddress address)
     {
         ConnectionSlot? replaced = null;
         ConnectionSlot slot = new(this, address, connection);
         lock (_gate)
         {
-            if (Count >= Limit)
+            int held = _byAddress.GetValueOrDefault(address)?.Count ?? 0;
+            if (maxPerAddress > 0 && held >= maxPerAddress)
             {
-                (IPAddress greediest, HashSet<ConnectionSlot> slots) = _byAddress.MaxBy(held => held.Value.Count);
-                NoteLimit(_source, Limit, greediest, slots.Count);
+                NoteLimit("client-connection-limit", maxPerAddress, address, held);
+                return null;
+            }
+
+            (int maxCount, string source) = limit();
+            if (Count >= maxCount)
+            {
+                (IPAddress greediest, HashSet<ConnectionSlot> slots) = _byAddress.MaxBy(one => one.Value.Count);
+                NoteLimit(source, maxCount, greediest, slots.Count);
 
                 // Prefer an idle connection, and among those the least recently used.
-                replaced = slots.MinBy(held => (held.IsBusy, held.UsedMs))!;
+                replaced = slots.MinBy(one => (one.IsBusy, one.UsedMs))!;
 
                 // Eviction is fair if the greediest address keeps at least as many connections as the new one will
                 // have. Otherwise, only a connection that has been idle for a while may be evicted.
-                bool isFair = slots.Count > (_byAddress.GetValueOrDefault(address)?.Count ?? 0) + 1;
+                bool isFair = slots.Count > held + 1;
                 if (!isFair && (replaced.IsBusy || Environment.TickCount64 - replaced.UsedMs < MinIdleMs))
                 {
                     return null;
@@ -72,29 +67,24 @@ internal sealed class ConnectionLimiter(ILogger log)
                 Release(replaced);
             }
 
-            ref HashSet<ConnectionSlot>? ofAddress = ref CollectionsMarshal.GetValueRefOrAddDefault(
-                _byAddress,
-                address,
-                out _
-            );
-            ofAddress ??= [];
-            ofAddress.Add(slot);
+            _byAddress.TryAdd(address, []);
+            _byAddress[address].Add(slot);
             Count++;
         }
 
-        replaced?.Abort();
+        replaced?.Connection.Abort();
         connection.Features.Set(slot);
         return slot;
     }
 
     /// <summary>Counts a connection that is closed because of a limit, and writes a throttled log line.</summary>
     /// <param name="held">The highest number of connections that any one address has.</param>
-    public void NoteLimit(string limitSource, int limitCount, IPAddress address, int held)
+    private void NoteLimit(string limitSource, int limitCount, IPAddress address, int held)
     {
-        long closed = Interlocked.Increment(ref _closedCount);
+        ClosedCount++;
         if (_warnings.TryPass(Environment.TickCount64, out _))
         {
-            ClientLog.ConnectionLimit(log, limitCount, limitSource, address, held, closed);
+            ClientLog.ConnectionLimit(log, limitCount, limitSource, address, held, ClosedCount);
         }
     }
 
@@ -131,12 +121,11 @@ internal sealed class ConnectionLimiter(ILogger log)
     internal sealed class ConnectionSlot(ConnectionLimiter limiter, IPAddress address, ConnectionContext connection)
         : IDisposable
     {
-        // Hold the connection through a weak reference. If Kestrel abandons a connection, its ConnectionPermits are
-        // released only when the connection is garbage-collected.
-        private readonly WeakReference<ConnectionContext> _connection = new(connection);
         private int _requests;
 
         public IPAddress Address => address;
+
+        public ConnectionContext Connection => connection;
 
         public bool IsBusy => Volatile.Read(ref _requests) > 0;
 
@@ -147,14 +136,6 @@ internal sealed class ConnectionLimiter(ILogger log)
         {
             Interlocked.Add(ref _requests, change);
             UsedMs = Environment.TickCount64;
-        }
-
-        public void Abort()
-        {
-            if (_connection.TryGetTarget(out ConnectionContext? open))
-            {
-                open.Abort();
-            }
         }
 
         public void Dispose() => limiter.Release(this);

@@ -8,17 +8,17 @@ namespace RaftStore.Server.Connections;
 
 /// <summary>
 /// Counts the frames of an HTTP/2 connection, and closes the connection if they exceed the
-/// <see cref="Http2FrameRateLimiter"/>. It also reports new streams to the <see cref="HeapGuard"/>.
+/// <see cref="Http2FrameRateLimiter"/>. It also reports new streams to the <see cref="MemoryGuard"/>.
 /// </summary>
 /// <remarks>
 /// This wrapper is for the case of a flood of frames without a request, such as pings, for which Kestrel has no limit.
 /// </remarks>
-/// <param name="heap">Null if the node shares its heap with a host application.</param>
+/// <param name="guard">Null if the node shares its process with a host application.</param>
 internal sealed class Http2FrameCountingReader(
     ConnectionContext connection,
     IDuplexPipe transport,
     Http2FrameRateLimiter budget,
-    HeapGuard? heap,
+    MemoryGuard? guard,
     ILogger log
 ) : PipeReader, IDuplexPipe
 {
@@ -48,10 +48,10 @@ internal sealed class Http2FrameCountingReader(
 
     /// <summary>Inserts a frame-counting reader between an HTTP/2 connection and Kestrel.</summary>
     /// <param name="maxStreams">How many streams the connection may have open.</param>
-    public static void Attach(ConnectionContext connection, int maxStreams, HeapGuard? heap, ILogger log)
+    public static void Attach(ConnectionContext connection, int maxStreams, MemoryGuard? guard, ILogger log)
     {
         Http2FrameRateLimiter budget = new(maxStreams);
-        connection.Transport = new Http2FrameCountingReader(connection, connection.Transport, budget, heap, log);
+        connection.Transport = new Http2FrameCountingReader(connection, connection.Transport, budget, guard, log);
         connection.Features.Set(budget);
     }
 
@@ -112,7 +112,7 @@ internal sealed class Http2FrameCountingReader(
     /// <summary>Kestrel allocates a stream before a handler can refuse it. So new streams wait here if they must.</summary>
     private async Task AdmitStreamsAsync(CancellationToken cancellationToken)
     {
-        if (budget.NewStreams == HeapGuard.StreamsPerCheck)
+        if (budget.NewStreams == Http2FrameRateLimiter.MaxStreamsPerRead)
         {
             // In a burst, let the earlier streams run first.
             await Task.Yield();
@@ -123,9 +123,9 @@ internal sealed class Http2FrameCountingReader(
             await Task.Delay(PollIntervalMs, cancellationToken);
         }
 
-        if (heap is not null)
+        if (guard is not null)
         {
-            await heap.AdmitAsync(_memory, budget.NewStreams);
+            await guard.AdmitAsync(_memory, budget.NewStreams);
         }
     }
 

@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using RaftStore.Cluster.Overload;
 
 namespace RaftStore.Server.Connections;
 
@@ -28,6 +27,9 @@ internal sealed class Http2FrameRateLimiter(int maxStreams)
     /// a few unnecessary frames.
     /// </summary>
     public const int WastePerSecond = 1000;
+
+    /// <summary>Memory is checked between reads. With the longest headers, this many streams take 4 MiB.</summary>
+    public const int MaxStreamsPerRead = 32;
 
     private const int PrefaceBytes = 24;
     private const int HeaderBytes = 9;
@@ -124,7 +126,7 @@ internal sealed class Http2FrameRateLimiter(int maxStreams)
     /// <param name="sentBytes">How many bytes the server has sent so far.</param>
     /// <param name="nowMs">A monotonic time.</param>
     /// <returns>
-    /// How many bytes were counted. Counting stops after <see cref="HeapGuard.StreamsPerCheck"/> new streams.
+    /// How many bytes were counted. Counting stops after <see cref="MaxStreamsPerRead"/> new streams.
     /// </returns>
     public long Take(in ReadOnlySequence<byte> read, long sentBytes, long nowMs)
     {
@@ -141,7 +143,7 @@ internal sealed class Http2FrameRateLimiter(int maxStreams)
         _readHasPing = false;
         NewStreams = 0;
         SequenceReader<byte> reader = new(read);
-        while (NewStreams < HeapGuard.StreamsPerCheck && TryReadHeader(ref reader))
+        while (NewStreams < MaxStreamsPerRead && TryReadHeader(ref reader))
         {
             _skipBytes = PayloadBytesOf(_header);
             _waste += IsWaste(lengthBytes: _skipBytes, sentBytes) ? 1 : 0;

@@ -100,7 +100,7 @@ internal static class ServerApp
         ILoggerFactory loggers
     )
     {
-        services.AddSingleton<ClientLimits>();
+        services.AddSingleton<RequestRateLimiter>();
         services.AddSingleton<FairQueuing>();
         services.AddSingleton<Authorizer>();
         services.AddSingleton<PasswordHashing>();

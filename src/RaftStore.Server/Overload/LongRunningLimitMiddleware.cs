@@ -5,42 +5,60 @@ using RaftStore.Services.Watches;
 namespace RaftStore.Server.Overload;
 
 /// <summary>
-/// Limits long-running requests over HTTP/2: their number on one connection (<see cref="LongRunningRequestLimiter"/>),
-/// and their memory, which is resident. An HTTP/1.1 request has a connection to itself, whose price includes it.
+/// Moves the HTTP/2 stream of a watch, a keep-alive or a wait for a lock into the resident pool. An HTTP/1.1 request has
+/// a connection to itself, whose price includes it.
 /// </summary>
-internal sealed class LongRunningLimitMiddleware(RequestDelegate next, WatchService watches)
+/// <remarks>
+/// Such streams may be only seven eighths of a connection's. If they were all, the client could not send the write or
+/// the unlock that they wait for.
+/// </remarks>
+internal sealed class LongRunningLimitMiddleware(RequestDelegate next, MemoryBudget budget, WatchService watches)
 {
+    private readonly int _maxStreams = budget.Shares.MaxStreams / 8 * 7;
+
     /// <summary>Counts the request while it runs, if its endpoint is long-running.</summary>
     public Task InvokeAsync(HttpContext context) =>
-        ApiRequest.Of(context).Policy.IsLongRunning && context.Features.Get<LongRunningRequestLimiter>() is { } requests
-            ? CountAsync(context, requests)
+        ApiRequest.Of(context).Policy.IsLongRunning && context.Features.Get<StreamCount>() is { } streams
+            ? CountAsync(context, streams)
             : next(context);
 
-    private async Task CountAsync(HttpContext context, LongRunningRequestLimiter requests)
+    private async Task CountAsync(HttpContext context, StreamCount streams)
     {
         ApiRequest request = ApiRequest.Of(context);
         long bytes = StreamMemory.BytesOf(context, request.Target);
-        long movedBytes = 0;
+        using MemoryPermit? permit = request.Memory.TryAcquire(MemoryUse.Watch, bytes);
+        request.Memory.AddWork(-bytes);
         try
         {
-            Problem? overloaded = requests.Enter();
-            using MemoryPermit? permit = overloaded is null ? request.Memory.TryAcquire(MemoryUse.Watch, bytes) : null;
-            if (permit is null)
+            if (streams.Add(1) > _maxStreams)
             {
-                request.Problem = overloaded ?? watches.Refuse(request.Caller);
-                return;
+                request.Problem = new Problem(
+                    ProblemType.Overloaded,
+                    $"This connection already has {_maxStreams} watches and other requests that wait. Open another connection."
+                );
             }
-
-            // The stream has its own permit while it runs, so that idle watches leave the connection room for other
-            // requests.
-            movedBytes = bytes;
-            request.Memory.AddWork(-movedBytes);
-            await next(context);
+            else if (permit is null)
+            {
+                request.Problem = watches.Refuse(request.Caller);
+            }
+            else
+            {
+                await next(context);
+            }
         }
         finally
         {
-            request.Memory.AddWork(movedBytes);
-            requests.Leave();
+            request.Memory.AddWork(bytes);
+            streams.Add(-1);
         }
+    }
+
+    /// <summary>The long-running streams of one HTTP/2 connection. It is a feature of that connection.</summary>
+    internal sealed class StreamCount
+    {
+        private int _count;
+
+        /// <returns>The new count.</returns>
+        public int Add(int change) => Interlocked.Add(ref _count, change);
     }
 }

@@ -56,7 +56,7 @@ internal static class ResponseMemory
         // The memory may be held by this connection's earlier responses. So a wait that has timed out is repeated if
         // the client has read one of them meanwhile: this response's turn will come.
         long releases = -1;
-        while (totalBytes <= memory.MaxPermitBytes && releases != memory.Releases)
+        while (releases != memory.Releases)
         {
             releases = memory.Releases;
             if (await permit.GrowToAsync(totalBytes, Timeout, context.RequestAborted))
@@ -65,7 +65,7 @@ internal static class ResponseMemory
             }
         }
 
-        return totalBytes > memory.MaxPermitBytes ? TooLarge : NoMemory;
+        return Refuse(context, totalBytes);
     }
 
     /// <summary>
@@ -75,14 +75,8 @@ internal static class ResponseMemory
     /// <returns>Null, or the error to respond with.</returns>
     public static Problem? HoldResponseOrRefuse(this HttpContext context, long bytes)
     {
-        ConnectionMemory memory = ApiRequest.Of(context).Memory;
-        if (memory.TryAcquire(MemoryUse.Response, bytes) is not { } permit)
-        {
-            return bytes > memory.MaxPermitBytes ? TooLarge : NoMemory;
-        }
-
-        context.Response.RegisterForDispose(permit);
-        return null;
+        MemoryPermit permit = PermitOf(context);
+        return permit.TryGrowTo(permit.Bytes + bytes, mayEvict: true) ? null : Refuse(context, permit.Bytes + bytes);
     }
 
     /// <summary>
@@ -193,6 +187,9 @@ internal static class ResponseMemory
     }
 
     private static async ValueTask<bool> FlushAsync(PipeWriter writer) => !(await writer.FlushAsync()).IsCompleted;
+
+    private static Problem Refuse(HttpContext context, long bytes) =>
+        bytes > ApiRequest.Of(context).Memory.MaxPermitBytes ? TooLarge : NoMemory;
 
     /// <summary>The permit of a request's response. It is released when the request ends.</summary>
     private static MemoryPermit PermitOf(HttpContext context)

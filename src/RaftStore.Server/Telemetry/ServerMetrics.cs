@@ -328,7 +328,7 @@ internal sealed class ServerMetrics(
             () => node.Host.Supervisor.ContainedCount
         );
         Add("raftstore_client_connections", "Open client connections.", () => connections.Limiter.Count);
-        Add("raftstore_client_connections_limit", "The limit on client connections.", () => connections.Limiter.Limit);
+        Add("raftstore_client_connections_limit", "The limit on client connections.", () => connections.Limit.Count);
         Add("raftstore_client_connections_closed_total", "Connections closed because a limit was reached.", () =>
             connections.Limiter.ClosedCount
         );

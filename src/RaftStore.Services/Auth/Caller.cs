@@ -16,8 +16,7 @@ namespace RaftStore.Services.Auth;
 internal readonly record struct Caller(long Account, string? Name, IPAddress? From = null)
 {
     /// <summary>
-    /// A hash of the caller's address and port. The hash decides which queues hold the connection's requests. The hash
-    /// has a random seed per process, so a client cannot deliberately collide with another connection.
+    /// A hash of the caller's address and port, which tells a client's connections apart in the queues.
     /// </summary>
     public int Connection { get; init; }
 

@@ -16,7 +16,7 @@ namespace RaftStore.Services.Overload;
 /// work has a cost that is known only afterwards, so it waits in its client's own <see cref="ClientLoad"/>. That is the
 /// time slices of scans, and the writes that may change or compare many keys. See <c>docs/reference/overload.md</c> and ADR 35.
 /// </remarks>
-internal sealed partial class FairQueuing : IDisposable
+internal sealed partial class FairQueuing
 {
     /// <summary>
     /// The lowest concurrency limit, in seats (a small request takes one seat). This limit admits enough small requests
@@ -38,7 +38,6 @@ internal sealed partial class FairQueuing : IDisposable
     private readonly PriorityLevel _operators;
     private readonly PriorityLevel _writes;
     private readonly PriorityLevel _reads;
-    private readonly PriorityLevel[] _shared;
     private readonly ILogger _log;
     private readonly LogThrottle _warnings = new(intervalMs: 10_000);
 
@@ -50,18 +49,35 @@ internal sealed partial class FairQueuing : IDisposable
         _operators = NewSharedLevel("operators");
         _writes = NewSharedLevel("writes");
         _reads = NewSharedLevel("reads");
-        _shared = [_operators, _writes, _reads];
     }
 
     /// <summary>The long work of each client.</summary>
     public ClientLoads Clients => _host.Budget.Clients;
 
     /// <summary>The shared levels, and those of the clients that have long work now.</summary>
-    public IReadOnlyList<PriorityLevel> Levels => [.. _shared, .. Clients.Levels];
+    public IReadOnlyList<PriorityLevel> Levels => [_operators, _writes, _reads, .. Clients.Levels];
 
-    /// <summary>The load of each kind of level, for the metrics.</summary>
-    public IEnumerable<(string Level, PriorityLevelStats Load)> Totals =>
-        _shared.Select(level => (level.Name, level.Load)).Concat(Clients.Totals);
+    /// <summary>The load of each kind of level. For long work, it is the sum over all clients, with one's seats.</summary>
+    public IEnumerable<(string Level, PriorityLevelStats Load)> Totals
+    {
+        get
+        {
+            ClientLoad idle = new(default, Clients);
+            return Levels
+                .Concat([idle.Scans, idle.Writes])
+                .GroupBy(level => level.Name, level => level.Load)
+                .Select(kind =>
+                    (
+                        kind.Key,
+                        kind.First() with
+                        {
+                            UsedSeats = kind.Sum(one => one.UsedSeats),
+                            Waiting = kind.Sum(one => one.Waiting),
+                        }
+                    )
+                );
+        }
+    }
 
     /// <summary>
     /// The metered cost that this node's clients may put into the log in a second. The default is about a tenth of a
@@ -87,18 +103,7 @@ internal sealed partial class FairQueuing : IDisposable
         bool isUrgent =
             call.IsRenewal || (call.Permission & (RequiredPermission)AdminPermissions.All) != RequiredPermission.None;
         PriorityLevel ordinary = isWrite ? _writes : _reads;
-        PriorityLevel level = isUrgent ? _operators : ordinary;
-
-        // A costly request takes all seats, and pays the rest afterwards. If it had to pay in advance, it would never
-        // get its turn on a busy node.
-        long seats = Math.Min(cost, level.Limit);
-        return new AdmissionTicket(
-            level.TryTake(seats, out ConcurrencyPermit permit)
-                ? null
-                : new QueuedRequest(level, FlowOf(call.Caller), seats) { MaxWaitMs = MaxWaitMs(call) },
-            permit,
-            cost - seats
-        );
+        return Enter(isUrgent ? _operators : ordinary, call, cost);
     }
 
     /// <summary>
@@ -108,18 +113,8 @@ internal sealed partial class FairQueuing : IDisposable
     /// Every node repeats such a write's work, while the node that receives it has almost no other work with it. At that
     /// node's own pace, a node that also serves clients would fall ever further behind.
     /// </remarks>
-    public AdmissionTicket AdmitLongWrite(in ServiceCallContext call)
-    {
-        RequestFlowId flow = FlowOf(call.Caller);
-        PriorityLevel level = Clients.OfWorking(flow.Client).Writes;
-        if (level.TryTake(cost: 1, out ConcurrencyPermit seat))
-        {
-            return new AdmissionTicket(queued: null, seat, unpaidCost: 0);
-        }
-
-        QueuedRequest queued = new(level, flow, cost: 1) { MaxWaitMs = MaxWaitMs(call) };
-        return new AdmissionTicket(queued, seats: default, unpaidCost: 0);
-    }
+    public AdmissionTicket AdmitLongWrite(in ServiceCallContext call) =>
+        Enter(Clients.OfWorking(call.Caller.Client).Writes, call, cost: 1);
 
     /// <summary>Ends a ticket of <see cref="AdmitLongWrite"/>, and adds the write to its client's debt.</summary>
     /// <param name="cost">The write's <see cref="KvResult.Cost"/>.</param>
@@ -178,17 +173,6 @@ internal sealed partial class FairQueuing : IDisposable
         };
     }
 
-    /// <inheritdoc/>
-    public void Dispose()
-    {
-        foreach (PriorityLevel level in _shared)
-        {
-            level.Dispose();
-        }
-
-        Clients.Dispose();
-    }
-
     private static RequestFlowId FlowOf(in Caller caller) => new(caller.Client, caller.Connection);
 
     [LoggerMessage(
@@ -197,6 +181,17 @@ internal sealed partial class FairQueuing : IDisposable
         "This node is overloaded, and rejects requests of {Client} in the queue for {Level}, {Rejected} so far. kvctl top shows who is waiting"
     )]
     private static partial void LogRejected(ILogger logger, ClientId client, string level, long rejected);
+
+    private AdmissionTicket Enter(PriorityLevel level, in ServiceCallContext call, long cost)
+    {
+        // A costly request takes all seats, and pays the rest afterwards. If it had to pay in advance, it would never
+        // get its turn on a busy node.
+        long seats = Math.Min(cost, level.Limit);
+        QueuedRequest? queued = level.TryTake(seats, out ConcurrencyPermit permit)
+            ? null
+            : new(level, FlowOf(call.Caller), seats) { MaxWaitMs = MaxWaitMs(call) };
+        return new AdmissionTicket(queued, permit, cost - seats);
+    }
 
     private PriorityLevel NewSharedLevel(string name)
     {

@@ -46,7 +46,6 @@ public sealed class CostTests(ITestOutputHelper output)
     {
         const int Lease = 7;
         int cost = Kv.KvLimits.Default.MaxRequestCost;
-        int keys = cost / 2;
         int reverted = cost / 9;
         using MeteredCluster cluster = new(cost, maxMemory: "768MiB");
         await cluster.StartAsync();
@@ -54,10 +53,10 @@ public sealed class CostTests(ITestOutputHelper output)
         await root.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Id = Lease, Ttl = 3600 });
         Dictionary<string, double> blockedMs = [];
 
-        await FillAsync("l/", keys, Lease);
+        await FillAsync("l/", cost / 3, Lease);
         await Assert.ThrowsAsync<Grpc.Core.RpcException>(() => FillAsync("more/", count: 1, Lease));
         await BlockAsync("revoke", () => root.CallAsync(EtcdMethods.LeaseRevoke, new() { Id = Lease }));
-        await FillAsync("d/", keys, lease: 0);
+        await FillAsync("d/", cost / 2, lease: 0);
         await BlockAsync("delete", () => root.JsonAsync(HttpMethod.Delete, "/v1/kv?prefix=d/"));
         long empty = await RevisionAsync();
         await FillAsync("r/", reverted, lease: 0);

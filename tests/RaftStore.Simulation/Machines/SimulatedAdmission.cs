@@ -9,7 +9,7 @@ namespace RaftStore.Simulation.Machines;
 /// Runs the product's fair queuing in one process, and checks its invariants. The limits are so low that a few clients
 /// overload it.
 /// </summary>
-internal sealed class SimulatedAdmission : VirtualTimeProvider, IDisposable
+internal sealed class SimulatedAdmission : VirtualTimeProvider
 {
     private readonly SimulatedWorld _world;
     private readonly SimulatedMachine _machine;
@@ -34,8 +34,6 @@ internal sealed class SimulatedAdmission : VirtualTimeProvider, IDisposable
     public override long GetTimestamp() => _machine.NowMs * 1000;
 
     public override void After(long delayUs, Action action) => _machine.Schedule(delayUs, action);
-
-    public void Dispose() => _level.Dispose();
 
     /// <summary>Starts a request at once if a seat is free, and queues it otherwise.</summary>
     /// <param name="resume">

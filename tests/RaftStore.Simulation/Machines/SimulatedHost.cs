@@ -55,7 +55,7 @@ internal sealed class SimulatedHost : MemberHost, IIssuerTransport, IDisposable
         Budget.Resident.Resize(residentBytes, limitBytes: residentBytes, maxPermitBytes: residentBytes);
         long transferBytes = _random.Between(2, 6) << 20;
         Budget.Transfers.Resize(transferBytes, limitBytes: transferBytes / 2 * 3, maxPermitBytes: transferBytes);
-        Limits = new ClientLimits(settings);
+        Limits = new RequestRateLimiter(settings);
         Permissions = new Authorizer(this);
         IssuerKeys = new IssuerKeys(this, Permissions, this, settings, NullLogger<IssuerKeys>.Instance);
         Jwts = new JwtVerifier(this, Permissions, IssuerKeys, settings, NullLogger<JwtVerifier>.Instance);
@@ -78,7 +78,7 @@ internal sealed class SimulatedHost : MemberHost, IIssuerTransport, IDisposable
 
     public ServerSettings Settings { get; }
 
-    public ClientLimits Limits { get; }
+    public RequestRateLimiter Limits { get; }
 
     public Authorizer Permissions { get; }
 
@@ -184,7 +184,6 @@ internal sealed class SimulatedHost : MemberHost, IIssuerTransport, IDisposable
         Passwords.Dispose();
         Jwts.Dispose();
         Limits.Dispose();
-        Fairness.Dispose();
     }
 
     // The end of a process unwinds its backup thread with an exception.

@@ -438,7 +438,6 @@ internal sealed class SimulatedMachine : IPeerTransport
         Deployed?.EndProcess(isSilent: false);
         Incarnation++;
         Replica = null;
-        Admission?.Dispose();
         Admission = null;
         Host?.Dispose();
         Host = null;

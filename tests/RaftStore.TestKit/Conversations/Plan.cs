@@ -57,7 +57,7 @@ internal sealed record Plan
     private static readonly int[] TimeoutsMs =
     [
         0, // None: the client races with the handler itself.
-        100, // ClientLimits.PeriodMs, WatchHub.RetryMs
+        100, // RequestRateLimiter.PeriodMs, WatchHub.RetryMs
         250, // LockService.RetryMs, WatchHub.MaxGatherMs
         400, // Two of MemoryPool.SweepInterval, and of RequestMemory.CheckInterval
         500, // WatchHub.CheckMs, LeaseService.QueryTimeoutMs

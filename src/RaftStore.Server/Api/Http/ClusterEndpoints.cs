@@ -224,7 +224,7 @@ internal sealed class ClusterEndpoints(
         [
             .. fairness
                 .Levels.SelectMany(level =>
-                    level.WaitingClients().Select(one => new QueuedClient($"{one.Client}", level.Name, one.Waiting))
+                    level.WaitingClients().Select(one => new QueuedClient($"{one.Key}", level.Name, one.Value))
                 )
                 .OrderByDescending(one => one.Waiting)
                 .Take(MaxQueuedClients),
@@ -292,7 +292,7 @@ internal sealed class ClusterEndpoints(
                 : null,
             StateHash = hash is { } recorded ? new(recorded.Index, recorded.Hash) : null,
             Time = DateTime.UtcNow,
-            Connections = new(connections.Limiter.Count, connections.Limiter.Limit, connections.LimitedBy),
+            Connections = new(connections.Limiter.Count, connections.Limit.Count, connections.Limit.Source),
             Zone = settings.Zone.Length == 0 ? null : settings.Zone,
             LeaderPriority = settings.LeaderPriority == 0 ? null : settings.LeaderPriority,
             Timeouts = new(settings.HeartbeatMs, settings.MinElectionTimeoutMs),

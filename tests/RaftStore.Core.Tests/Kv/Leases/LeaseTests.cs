@@ -258,7 +258,7 @@ public sealed class LeaseTests
     [Fact]
     public void Lease_WithAsManyKeysAsARequestMayDelete_TakesNoMoreByAnyRoute()
     {
-        Apply(StoreWriting.Setting("requestCostMax", 6));
+        Apply(StoreWriting.Setting("requestCostMax", 9));
         Grant(7, 1000);
         Put("a", LeaseBinding.Of(7));
         Put("b", LeaseBinding.Of(7));

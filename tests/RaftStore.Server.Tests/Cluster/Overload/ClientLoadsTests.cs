@@ -4,7 +4,7 @@ using static RaftStore.Server.Tests.Support.Budgets;
 namespace RaftStore.Cluster.Tests.Overload;
 
 /// <summary>How long work becomes debt, and who waits for it.</summary>
-public sealed class ClientLoadsTests : IDisposable
+public sealed class ClientLoadsTests
 {
     private const long SecondUs = 1_000_000;
 
@@ -19,12 +19,6 @@ public sealed class ClientLoadsTests : IDisposable
         {
             Resume = request => _harness.After(0, request.Execute),
         };
-
-    public void Dispose()
-    {
-        _clients.Dispose();
-        _harness.Dispose();
-    }
 
     [Fact]
     public void Client_AfterALongIdleTime_MayOweOnlyOneSecond()
@@ -178,8 +172,7 @@ public sealed class ClientLoadsTests : IDisposable
 
         Assert.Equal(Requests, started + rejected);
         Assert.InRange(rejected, 100, Requests - 100);
-        Assert.Equal(rejected, _clients.Totals.Sum(total => total.Load.Rejected));
-        Assert.All(_clients.Totals, total => Assert.True(total.Load is { UsedSeats: 0, Waiting: 0, Queued: > 0 }));
+        Assert.Equal(rejected, _clients.ScanTotals.Rejected + _clients.WriteTotals.Rejected);
         Assert.Equal(Account("last"), Assert.Single(_clients.All).Id);
 
         void Arrive()

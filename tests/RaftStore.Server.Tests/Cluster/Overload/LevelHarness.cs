@@ -4,7 +4,7 @@ using RaftStore.Simulation.Time;
 namespace RaftStore.Cluster.Tests.Overload;
 
 /// <summary>A <see cref="PriorityLevel"/> in virtual time, on one thread.</summary>
-internal sealed class LevelHarness : VirtualTimeProvider, IDisposable
+internal sealed class LevelHarness : VirtualTimeProvider
 {
     private readonly PriorityQueue<Action, (long AtUs, long Sequence)> _events = new();
     private long _sequence;
@@ -16,8 +16,6 @@ internal sealed class LevelHarness : VirtualTimeProvider, IDisposable
     public long NowUs { get; private set; }
 
     public override long GetTimestamp() => NowUs;
-
-    public void Dispose() => Level.Dispose();
 
     /// <summary>Creates the level of another node.</summary>
     public PriorityLevel AddLevel(AdaptiveLimit limit) =>

@@ -27,7 +27,7 @@ public sealed class PriorityLevelTests
     [InlineData(1, 1, 50)]
     public void Shares_OfTwoBackloggedClients_AreEqualInCost(int greedyConnections, int greedyCost, int modestCost)
     {
-        using LevelHarness harness = new(AdaptiveLimit.Fixed(1));
+        LevelHarness harness = new(AdaptiveLimit.Fixed(1));
         Dictionary<string, long> served = new() { ["greedy"] = 0, ["modest"] = 0 };
         for (int i = 0; i < 310; i++)
         {
@@ -59,7 +59,7 @@ public sealed class PriorityLevelTests
     [InlineData(300)]
     public void SmallRequest_BesideAFloodOfTheSameClient_IsServedNext(int greedyConnections)
     {
-        using LevelHarness harness = new(AdaptiveLimit.Fixed(1));
+        LevelHarness harness = new(AdaptiveLimit.Fixed(1));
         for (int i = 0; i < 300; i++)
         {
             Loop(new RequestFlowId(Account("shared"), i % greedyConnections));
@@ -94,7 +94,7 @@ public sealed class PriorityLevelTests
     [Fact]
     public void SmallRequests_AllSeatsTakenByAFlood_StartOnTheReserveUntilItIsFull()
     {
-        using LevelHarness harness = new(AdaptiveLimit.Fixed(80));
+        LevelHarness harness = new(AdaptiveLimit.Fixed(80));
         List<ConcurrencyPermit> running = [];
         for (int i = 0; i < 10; i++)
         {
@@ -121,7 +121,7 @@ public sealed class PriorityLevelTests
     [Fact]
     public void Cost_KnownOnlyAfterwards_DelaysTheSameFlow()
     {
-        using LevelHarness harness = new(AdaptiveLimit.Fixed(1));
+        LevelHarness harness = new(AdaptiveLimit.Fixed(1));
         long[] servedUs = [0, 0];
         for (int i = 0; i < 20; i++)
         {
@@ -147,7 +147,7 @@ public sealed class PriorityLevelTests
     [Fact]
     public void Wait_NoSeatIsEverReleased_EndsOnTime()
     {
-        using LevelHarness harness = new(AdaptiveLimit.Fixed(1));
+        LevelHarness harness = new(AdaptiveLimit.Fixed(1));
         Assert.True(harness.Level.TryTake(cost: 1, out _));
         QueuedRequest request = new(harness.Level, new RequestFlowId(Account("client"), 1), cost: 1)
         {
@@ -166,7 +166,7 @@ public sealed class PriorityLevelTests
     [InlineData(100_000, true)]
     public void Level_RequestMissesTheTarget_IsSlowForASecond(long writeUs, bool isSlow)
     {
-        using LevelHarness harness = new(new AdaptiveLimit(256, 256, TimeSpan.FromMilliseconds(20), () => 0));
+        LevelHarness harness = new(new AdaptiveLimit(256, 256, TimeSpan.FromMilliseconds(20), () => 0));
         foreach (long durationUs in (long[])[1000, writeUs])
         {
             Assert.True(harness.Level.TryTake(cost: 1, out ConcurrencyPermit seats));
@@ -183,7 +183,7 @@ public sealed class PriorityLevelTests
     [Fact]
     public void Seats_NobodyWaits_AllocateNothing()
     {
-        using LevelHarness harness = new(new AdaptiveLimit(256, 1000, TimeSpan.FromMilliseconds(20), () => 0));
+        LevelHarness harness = new(new AdaptiveLimit(256, 1000, TimeSpan.FromMilliseconds(20), () => 0));
         UseSeats();
         long before = GC.GetAllocatedBytesForCurrentThread();
         UseSeats();
@@ -201,7 +201,7 @@ public sealed class PriorityLevelTests
     {
         Random random = new(seed);
         int limit = random.Next(1, 50);
-        using LevelHarness harness = new(AdaptiveLimit.Fixed(limit));
+        LevelHarness harness = new(AdaptiveLimit.Fixed(limit));
         (Dictionary<QueuedRequest, int> ends, HashSet<QueuedRequest> admitted) = ([], []);
         for (int i = 0; i < 300; i++)
         {

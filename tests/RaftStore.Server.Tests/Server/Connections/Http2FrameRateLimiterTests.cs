@@ -172,7 +172,7 @@ public sealed class Http2FrameRateLimiterTests
         while (!left.IsEmpty)
         {
             left = left.Slice(_budget.Take(left, sentBytes, nowMs));
-            Assert.InRange(_budget.NewStreams, 0, HeapGuard.StreamsPerCheck);
+            Assert.InRange(_budget.NewStreams, 0, Http2FrameRateLimiter.MaxStreamsPerRead);
         }
 
         return !_budget.IsFlood;

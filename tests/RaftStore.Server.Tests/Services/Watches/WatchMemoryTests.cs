@@ -167,6 +167,20 @@ public sealed class WatchMemoryTests : IAsyncLifetime
         await Eventually.HoldsAsync("the permits are released", () => WatchBytes == 0);
     }
 
+    [Fact]
+    public async Task Streams_SevenEighthsOfAConnectionWait_LeaveTheRestToOtherRequests()
+    {
+        EtcdCaller etcd = Own(new EtcdCaller(_server.BaseAddress, sharesOneConnection: true));
+        await Concurrently.RunAsync(Budget.Shares.MaxStreams / 8 * 7, _ =>
+            CreateAsync(Own(etcd.Open(EtcdMethods.Watch)), "k")
+        );
+
+        RpcException refused = await Assert.ThrowsAsync<RpcException>(Own(etcd.Open(EtcdMethods.Watch)).NextAsync);
+
+        Assert.Contains("another connection", refused.Trailers.GetValue("raftstore-reason"));
+        await etcd.PutAsync("other", "v");
+    }
+
     private static WatchQuery Only(string key) => new(KvRange.Only(Bytes(key)));
 
     private static async Task<WatchResponse> CreateAsync(

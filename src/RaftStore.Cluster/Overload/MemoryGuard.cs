@@ -1,55 +1,50 @@
 namespace RaftStore.Cluster.Overload;
 
 /// <summary>
-/// The last resort if the heap outgrows the budget all the same. The pools charge a stream only while it has a handler
-/// or an unsent response, but the web server may keep it longer. So the connections that opened most streams lately are
-/// closed. See ADR 50. Thread-safe.
+/// The last resort if the process outgrows its budget all the same. The pools charge a stream only while it has a
+/// handler or an unsent response, but the web server may keep it longer. So the connections that opened most streams
+/// lately are closed. See ADR 50. Thread-safe.
 /// </summary>
-/// <remarks>New streams check the heap themselves, because a timer would come too late for a burst.</remarks>
-/// <param name="measureHeap">Returns the size of the heap in bytes, including garbage.</param>
-/// <param name="collectGarbage">Returns when the garbage is gone.</param>
-internal sealed class HeapGuard(MemoryBudget budget, Func<long> measureHeap, Action collectGarbage)
+/// <remarks>New streams check the memory themselves, because a timer would come too late for a burst.</remarks>
+/// <param name="measure">Returns the process's resident memory, in bytes.</param>
+/// <param name="collectGarbage">Returns the memory of all garbage to the operating system.</param>
+internal sealed class MemoryGuard(MemoryBudget budget, Func<long> measure, Action collectGarbage)
 {
-    /// <summary>The heap is measured after this many new streams. With the longest headers, they take 4 MiB.</summary>
-    public const int StreamsPerCheck = 32;
+    /// <summary>Measuring is slow, so it is repeated only after this many bytes have been allocated.</summary>
+    private const long CheckBytes = 2 << 20;
 
     /// <summary>The most memory beside the store and the pools that is plausible on a node of any size.</summary>
     private const long UnexplainedBytes = 512 << 20;
-
-    /// <summary>Closed connections get <see cref="ClosingTime"/> this often while they still have requests.</summary>
-    private const int MaxClosingWaits = 20;
 
     /// <summary>The time that closed connections get to end their requests.</summary>
     private static readonly TimeSpan ClosingTime = TimeSpan.FromMilliseconds(50);
 
     private readonly Lock _gate = new();
     private volatile Task _relief = Task.CompletedTask;
-    private int _uncheckedStreams;
+    private long _checkedAtAllocatedBytes;
 
-    /// <summary>The heap that was left when there was nothing more to close. Only growth beyond it counts.</summary>
+    /// <summary>The memory that was left when there was nothing more to close. Only growth beyond it counts.</summary>
     private long _keptBytes;
 
     private Supervisor Supervisor => budget.Clients.Supervisor;
 
     private long NowMs => (long)Supervisor.Time.GetElapsedTime(0).TotalMilliseconds;
 
-    /// <summary>How far the heap must fall below its limit, so that the next collection is not due at once.</summary>
+    /// <summary>How far memory must fall below its limit, so that the next collection is not due at once.</summary>
     private long MarginBytes => Math.Min(budget.TotalBytes / 16, UnexplainedBytes / 4);
 
-    /// <summary>The heap's limit in bytes, by the rules in <c>docs/reference/overload.md</c>.</summary>
+    /// <summary>The resident memory above which the process is short, in bytes.</summary>
     public static long LimitBytes(MemoryShares shares, long pooledBytes)
     {
-        long storeBytes = Math.Min(shares.StoreBytes, shares.MaxStore);
+        // A container has four thirds of the budget. Closing connections does not help against a store that is too large.
+        long byContainer = (shares.TotalBytes / 8 * 9) + Math.Max(0, shares.StoreBytes - shares.MaxStore);
 
-        // In a container, the runtime's own limit for the heap is the budget.
-        long byRuntime = shares.TotalBytes / 8 * 7;
+        // In a container, the runtime limits the heap to the budget. Most of the store lies outside the heap.
+        long byRuntime = (shares.TotalBytes / 8 * 7) + MemoryShares.Program + shares.StoreBytes;
 
-        // The rest of the container is for the program, TLS, the kernel's buffers, and gaps in the heap.
-        long byContainer = ((shares.TotalBytes / 3 * 4) - storeBytes) / 5 * 3;
-
-        // On a large node, a collection near the other two limits would take seconds. Leases grow with the store.
-        long byNeed = UnexplainedBytes + (2 * pooledBytes) + storeBytes;
-        return Math.Min(Math.Min(byRuntime, byContainer), byNeed);
+        // On a large node, a collection near the other two limits would take seconds.
+        long byNeed = UnexplainedBytes + (2 * (pooledBytes + shares.StoreBytes));
+        return Math.Min(Math.Min(byContainer, byRuntime), byNeed);
     }
 
     /// <summary>Counts new streams before the web server gets them.</summary>
@@ -57,9 +52,8 @@ internal sealed class HeapGuard(MemoryBudget budget, Func<long> measureHeap, Act
     public Task AdmitAsync(ConnectionMemory connection, int streams)
     {
         connection.RecentStreams.Add(streams, NowMs);
-        if (Interlocked.Add(ref _uncheckedStreams, streams) >= StreamsPerCheck)
+        if (_relief.IsCompleted && GC.GetTotalAllocatedBytes() - _checkedAtAllocatedBytes >= CheckBytes)
         {
-            Volatile.Write(ref _uncheckedStreams, 0);
             Check();
         }
 
@@ -70,38 +64,35 @@ internal sealed class HeapGuard(MemoryBudget budget, Func<long> measureHeap, Act
     {
         lock (_gate)
         {
-            if (!_relief.IsCompleted)
-            {
-                return;
-            }
-
-            long heapBytes = measureHeap();
-            _keptBytes = Math.Min(_keptBytes, heapBytes);
+            _checkedAtAllocatedBytes = GC.GetTotalAllocatedBytes();
+            long residentBytes = measure();
+            _keptBytes = Math.Min(_keptBytes, residentBytes);
             long pooledBytes = budget.Resident.UsedBytes + budget.Transfers.UsedBytes;
             long limitBytes = Math.Max(LimitBytes(budget.Shares, pooledBytes), _keptBytes + (2 * MarginBytes));
-            if (heapBytes > limitBytes)
+            if (residentBytes > limitBytes && _relief.IsCompleted)
             {
                 _relief = Supervisor.RunAsync(Job.Connection, () => RelieveAsync(limitBytes - MarginBytes));
             }
         }
     }
 
+    /// <summary>
+    /// Closes connections in rounds, each time those of half the remaining streams. The last eighth stays, because modest
+    /// clients are among it.
+    /// </summary>
     private async Task RelieveAsync(long targetBytes)
     {
         // Leave the caller's thread, which serves other connections too.
         await Task.Yield();
         collectGarbage();
-
-        // Each round closes the connections of half the remaining streams. The last eighth stays, because modest clients
-        // are among it.
         Queue<(ConnectionMemory Connection, long Streams)> busy = new(FindBusiest());
         long leftStreams = busy.Sum(one => one.Streams);
         long sparedStreams = leftStreams / 8;
-        while (measureHeap() > targetBytes)
+        while (measure() > targetBytes)
         {
             if (leftStreams <= sparedStreams)
             {
-                _keptBytes = measureHeap();
+                _keptBytes = measure();
                 return;
             }
 
@@ -112,13 +103,7 @@ internal sealed class HeapGuard(MemoryBudget budget, Func<long> measureHeap, Act
                 busy.Dequeue().Connection.Evict();
             }
 
-            int waits = 0;
-            do
-            {
-                await Task.Delay(ClosingTime, Supervisor.Time);
-                waits++;
-            } while (budget.Transfers.EvictedBytes > 0 && waits < MaxClosingWaits);
-
+            await Task.Delay(ClosingTime, Supervisor.Time);
             collectGarbage();
         }
     }

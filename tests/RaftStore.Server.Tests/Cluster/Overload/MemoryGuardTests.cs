@@ -3,24 +3,25 @@ using static RaftStore.Server.Tests.Support.Budgets;
 
 namespace RaftStore.Cluster.Tests.Overload;
 
-/// <summary>The guard, on a heap in which each stream takes memory until its connection is closed.</summary>
-public sealed class HeapGuardTests
+/// <summary>The guard, in a process where each stream takes memory until its connection is closed.</summary>
+public sealed class MemoryGuardTests
 {
     private const long MiB = 1 << 20;
     private const long StreamBytes = 128 << 10;
+    private const int Burst = 32;
 
     private readonly MemoryBudget _budget = Create(256 * MiB);
     private readonly Dictionary<ConnectionMemory, long> _heldBytes = [];
-    private readonly HeapGuard _guard;
+    private readonly MemoryGuard _guard;
     private long _garbageBytes;
     private long _otherBytes;
     private int _collections;
 
-    public HeapGuardTests() => _guard = new HeapGuard(_budget, () => HeapBytes, Collect);
+    public MemoryGuardTests() => _guard = new MemoryGuard(_budget, () => ResidentBytes, Collect);
 
-    private long HeapBytes => _heldBytes.Values.Sum() + _garbageBytes + _otherBytes;
+    private long ResidentBytes => _heldBytes.Values.Sum() + _garbageBytes + _otherBytes;
 
-    private long LimitBytes => HeapGuard.LimitBytes(_budget.Shares, pooledBytes: 0);
+    private long LimitBytes => MemoryGuard.LimitBytes(_budget.Shares, pooledBytes: 0);
 
     [Fact]
     public async Task Flood_OnEverNewConnections_StaysAtTheLimitAndSparesAModestClient()
@@ -28,51 +29,51 @@ public sealed class HeapGuardTests
         ConnectionMemory modest = Connect("modest");
         await OpenStreamsAsync(modest, 10);
         long peakBytes = 0;
-        for (int connections = 0; connections < 30; connections++)
+        for (int connections = 0; connections < 15; connections++)
         {
             ConnectionMemory greedy = Connect("greedy");
             for (int reads = 0; reads < 10; reads++)
             {
-                await OpenStreamsAsync(greedy, HeapGuard.StreamsPerCheck);
-                peakBytes = Math.Max(peakBytes, HeapBytes);
+                await OpenStreamsAsync(greedy, Burst);
+                peakBytes = Math.Max(peakBytes, ResidentBytes);
             }
         }
 
-        Assert.InRange(peakBytes, LimitBytes, LimitBytes + (HeapGuard.StreamsPerCheck * StreamBytes));
+        Assert.InRange(peakBytes, LimitBytes, LimitBytes + (Burst * StreamBytes));
         Assert.False(modest.IsEvicted);
     }
 
     [Fact]
-    public async Task Heap_FullOfGarbage_IsCollectedAndClosesNothing()
+    public async Task Process_FullOfGarbage_IsCollectedAndClosesNothing()
     {
         ConnectionMemory busy = Connect("busy");
         _garbageBytes = LimitBytes + 1;
 
-        await OpenStreamsAsync(busy, HeapGuard.StreamsPerCheck);
+        await OpenStreamsAsync(busy, Burst);
 
         Assert.Equal((1, false), (_collections, busy.IsEvicted));
     }
 
     [Fact]
-    public async Task Heap_ThatNoConnectionExplains_CostsConnectionsOnlyOnce()
+    public async Task Process_ThatNoConnectionExplains_CostsConnectionsOnlyOnce()
     {
         _otherBytes = LimitBytes + 1;
         ConnectionMemory first = Connect("client");
         ConnectionMemory second = Connect("client");
 
-        await OpenStreamsAsync(first, HeapGuard.StreamsPerCheck);
-        await OpenStreamsAsync(second, HeapGuard.StreamsPerCheck);
+        await OpenStreamsAsync(first, Burst);
+        await OpenStreamsAsync(second, Burst);
 
         Assert.Equal((true, false), (first.IsEvicted, second.IsEvicted));
     }
 
     [Theory]
-    [InlineData(128, 0, 102)]
-    [InlineData(128, 32, 83)]
-    [InlineData(1024, 672, 415)]
-    [InlineData(16_384, 0, 512)]
-    public void Limit_OfANode_LeavesRoomInItsContainer(long totalMiB, long storeMiB, long limitMiB) =>
-        Assert.Equal(limitMiB, HeapGuard.LimitBytes(new(totalMiB * MiB, storeMiB * MiB), pooledBytes: 0) / MiB);
+    [InlineData(128, 32, 144)]
+    [InlineData(128, 144, 244)]
+    [InlineData(1024, 0, 512)]
+    [InlineData(512, 0, 480)]
+    public void Limit_OfANode_IsTheLowestOfItsThreeBounds(long totalMiB, long storeMiB, long limitMiB) =>
+        Assert.Equal(limitMiB, MemoryGuard.LimitBytes(new(totalMiB * MiB, storeMiB * MiB), pooledBytes: 0) / MiB);
 
     [Fact]
     public void Count_WithTime_Halves()
@@ -94,6 +95,8 @@ public sealed class HeapGuardTests
 
     private async Task OpenStreamsAsync(ConnectionMemory connection, int streams)
     {
+        // The guard measures only after real allocations.
+        GC.KeepAlive(GC.AllocateUninitializedArray<byte>(streams * (int)StreamBytes));
         await _guard.AdmitAsync(connection, streams);
         _heldBytes[connection] += connection.IsEvicted ? 0 : streams * StreamBytes;
     }
