@@ -139,7 +139,8 @@ internal sealed class ConnectionMemory
     {
         // Ask even if the present step has room, because memory that could not be refused may have begun that step.
         long neededBytes = RoundUp(CountedBytes + bytes);
-        if (neededBytes > 0 && !_budget.Transfers.Admits(_transfers, Math.Max(0, neededBytes - _transfers.Bytes)))
+        long missingBytes = Math.Max(0, neededBytes - _transfers.Bytes);
+        if (neededBytes > 0 && !_budget.Transfers.HasRoom(NewPermit(MemoryUse.Request), missingBytes, mayEvict: true))
         {
             return false;
         }

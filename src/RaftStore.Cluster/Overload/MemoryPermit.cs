@@ -21,6 +21,8 @@ internal sealed class MemoryPermit(MemoryHolding holding, MemoryUse use) : IDisp
 {
     public MemoryHolding Holding => holding;
 
+    public ConnectionMemory Connection => holding.Connection;
+
     public MemoryUse Use => use;
 
     /// <summary>Only the pool sets this, under its lock.</summary>

@@ -103,7 +103,7 @@ internal sealed class MemoryPool(int index, ClientLoads clients)
                 return true;
             }
 
-            if (bytes > MaxPermitBytes || !HasRoom(new(permit.Holding, permit.Use, bytes, permit.Bytes), mayEvict))
+            if (bytes > MaxPermitBytes || !HasRoom(permit, bytes, mayEvict))
             {
                 return false;
             }
@@ -146,8 +146,8 @@ internal sealed class MemoryPool(int index, ClientLoads clients)
         }
 
         using CancellationTokenSource deadline = new(timeout, clients.Supervisor.Time);
-        using CancellationTokenRegistration timingOut = deadline.Token.Register(() => EndWait(waiter, false));
-        using CancellationTokenRegistration cancelling = cancellationToken.Register(() => EndWait(waiter, false));
+        using CancellationTokenRegistration timingOut = deadline.Token.Register(Leave);
+        using CancellationTokenRegistration cancelling = cancellationToken.Register(Leave);
         bool isGranted = await granted.Task;
         if (!isGranted)
         {
@@ -155,6 +155,8 @@ internal sealed class MemoryPool(int index, ClientLoads clients)
         }
 
         return isGranted;
+
+        void Leave() => EndWait(waiter, isGranted: false);
     }
 
     /// <summary>Grows a permit for memory that exists already. That may evict any connection, even its own.</summary>
@@ -197,12 +199,23 @@ internal sealed class MemoryPool(int index, ClientLoads clients)
         }
     }
 
-    /// <summary>True if a connection may begin new work of this size now. Larger clients give way at once.</summary>
-    public bool Admits(MemoryHolding holding, long bytes)
+    /// <summary>True if a permit could grow to the given size now.</summary>
+    /// <param name="mayEvict">See <see cref="TryGrow"/>.</param>
+    public bool HasRoom(MemoryPermit permit, long bytes, bool mayEvict)
     {
         lock (clients.Gate)
         {
-            return HasRoom(new Demand(holding, MemoryUse.Request, bytes, ReplacedBytes: 0), mayEvict: true);
+            while (!Fits(permit, bytes))
+            {
+                if (!mayEvict || FindVictim() is not { } victim || !IsModestBeside(victim, permit, bytes))
+                {
+                    return false;
+                }
+
+                victim.Connection.Evict();
+            }
+
+            return true;
         }
     }
 
@@ -211,7 +224,7 @@ internal sealed class MemoryPool(int index, ClientLoads clients)
     {
         lock (clients.Gate)
         {
-            return _waiting.Any(waiter => waiter.Permit.Holding.Connection.Client == client);
+            return _waiting.Any(waiter => waiter.Permit.Connection.Client == client);
         }
     }
 
@@ -249,35 +262,20 @@ internal sealed class MemoryPool(int index, ClientLoads clients)
     /// <summary>What a client holds in this pool, in bytes.</summary>
     public long HeldBy(ClientId client) => clients.Find(client)?.HeldBytes[index] ?? 0;
 
-    private bool HasRoom(Demand demand, bool mayEvict)
+    /// <summary>The threshold. A permit that grows is judged like a new one, without the bytes that it has.</summary>
+    private bool Fits(MemoryPermit permit, long bytes)
     {
-        while (!Fits(demand))
-        {
-            if (!mayEvict || FindVictim() is not { } victim || !IsModestBeside(victim, demand.Holding, demand.Bytes))
-            {
-                return false;
-            }
-
-            victim.Connection.Evict();
-        }
-
-        return true;
-    }
-
-    private bool Fits(Demand demand)
-    {
-        ConnectionMemory connection = demand.Holding.Connection;
-        long usedBytes = UsedBytes - Math.Min(EvictedBytes, MaxEvictedBytes) - demand.ReplacedBytes;
-        long freeBytes = CapacityBytes - usedBytes - demand.Bytes;
-        if (freeBytes < 0 || connection.IsEvicted)
+        long usedBytes = UsedBytes - Math.Min(EvictedBytes, MaxEvictedBytes) - permit.Bytes;
+        long freeBytes = CapacityBytes - usedBytes - bytes;
+        if (freeBytes < 0 || permit.Connection.IsEvicted)
         {
             return false;
         }
 
-        long clientBytes = HeldBy(connection.Client) - demand.ReplacedBytes;
-        long weight = clientBytes + (ConnectionWeight * (demand.Holding.Bytes - demand.ReplacedBytes));
+        long clientBytes = HeldBy(permit.Connection.Client) - permit.Bytes;
+        long weight = clientBytes + (ConnectionWeight * (permit.Holding.Bytes - permit.Bytes));
         bool leavesRoomForResponses =
-            demand.Use != MemoryUse.Request
+            permit.Use != MemoryUse.Request
             || weight <= RequestFactor * (freeBytes + ReservedBytes(MemoryUse.Response));
         return weight <= Factor * freeBytes && leavesRoomForResponses;
     }
@@ -307,16 +305,14 @@ internal sealed class MemoryPool(int index, ClientLoads clients)
     /// True if a victim must give way to a connection that asks for more bytes. The victim's client must hold twice as
     /// much, so that two busy clients do not keep closing each other's connections.
     /// </summary>
-    private bool IsModestBeside(MemoryHolding victim, MemoryHolding asking, long bytes)
+    private bool IsModestBeside(MemoryHolding victim, MemoryPermit permit, long bytes)
     {
-        if (asking.Connection.IsEvicted || EvictedBytes >= MaxEvictedBytes)
-        {
-            return false;
-        }
-
-        ClientId client = asking.Connection.Client;
-        return (AnonymousGoFirst && client.HasLogin) || HeldBy(victim.Connection.Client) > 2 * (HeldBy(client) + bytes);
+        ClientId client = permit.Connection.Client;
+        bool isSmaller = HeldBy(victim.Connection.Client) > 2 * (HeldBy(client) + bytes);
+        return MayEvictFor(permit) && (isSmaller || (AnonymousGoFirst && client.HasLogin));
     }
+
+    private bool MayEvictFor(MemoryPermit permit) => !permit.Connection.IsEvicted && EvictedBytes < MaxEvictedBytes;
 
     /// <summary>
     /// True if a victim must give way to a waiter. One that stands still gives way even to its own client, because all
@@ -324,13 +320,10 @@ internal sealed class MemoryPool(int index, ClientLoads clients)
     /// </summary>
     private bool GivesWay(MemoryHolding victim, Waiter waiter)
     {
-        MemoryHolding asking = waiter.Permit.Holding;
-        if (_sweeps - waiter.SinceSweep < 2 || EvictedBytes >= MaxEvictedBytes)
-        {
-            return false;
-        }
-
-        return IsModestBeside(victim, asking, waiter.Bytes) || (StandsStill(victim) && victim.Bytes > asking.Bytes);
+        bool isInTheWay = StandsStill(victim) && victim.Bytes > waiter.Permit.Holding.Bytes;
+        return _sweeps - waiter.SinceSweep >= 2
+            && MayEvictFor(waiter.Permit)
+            && (isInTheWay || IsModestBeside(victim, waiter.Permit, waiter.Bytes));
     }
 
     private void EnforceLimit()
@@ -366,7 +359,7 @@ internal sealed class MemoryPool(int index, ClientLoads clients)
         MemoryPermit permit = waiter.Value.Permit;
         long bytes = waiter.Value.Bytes;
         bool isGranted = TryGrow(permit, bytes, mayEvict: false);
-        if (isGranted || bytes > MaxPermitBytes || permit.Holding.Connection.IsEvicted)
+        if (isGranted || bytes > MaxPermitBytes || permit.Connection.IsEvicted)
         {
             EndWait(waiter, isGranted);
         }
@@ -406,9 +399,6 @@ internal sealed class MemoryPool(int index, ClientLoads clients)
             }
         }
     }
-
-    /// <param name="ReplacedBytes">What the connection gives back for them: the size of a permit that grows.</param>
-    private readonly record struct Demand(MemoryHolding Holding, MemoryUse Use, long Bytes, long ReplacedBytes);
 
     /// <param name="Bytes">The size that the permit shall have.</param>
     /// <param name="SinceSweep">How many sweeps the pool had made when the wait began.</param>

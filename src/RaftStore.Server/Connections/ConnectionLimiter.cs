@@ -103,20 +103,6 @@ internal sealed class ConnectionLimiter(ILogger log, Func<(int Count, string Sou
         }
     }
 
-    /// <summary>Marks a request's connection as busy until this struct is disposed of.</summary>
-    internal readonly struct BusyConnectionScope : IDisposable
-    {
-        private readonly ConnectionSlot? _slot;
-
-        public BusyConnectionScope(HttpContext context)
-        {
-            _slot = context.Features.Get<ConnectionSlot>();
-            _slot?.CountRequests(1);
-        }
-
-        public void Dispose() => _slot?.CountRequests(-1);
-    }
-
     /// <summary>One counted connection. It is a feature of that connection.</summary>
     internal sealed class ConnectionSlot(ConnectionLimiter limiter, IPAddress address, ConnectionContext connection)
         : IDisposable

@@ -34,13 +34,14 @@ internal sealed class RequestScope(
     public async Task RunAsync(HttpContext context, ApiRequest request, RequestDelegate handler)
     {
         long started = Stopwatch.GetTimestamp();
-        using ConnectionLimiter.BusyConnectionScope usage = new(context);
+        ConnectionLimiter.ConnectionSlot? slot = context.Features.Get<ConnectionLimiter.ConnectionSlot>();
 
         // A request to --metrics-listen, or from a host without sockets, counts as a connection of its own.
         request.Memory = context.Features.Get<ConnectionMemory>()
             ?? new ConnectionMemory(budget, ClientId.OfAddress(context.Connection.RemoteIpAddress));
         using StreamMemory stream = new(context, request);
         using Activity? activity = telemetry.Begin(context, request);
+        slot?.CountRequests(1);
         try
         {
             if (stream.MustRefuse)
@@ -93,6 +94,7 @@ internal sealed class RequestScope(
         }
         finally
         {
+            slot?.CountRequests(-1);
             request.Audit?.End(OutcomeOf(context, request), request.Memory.IsEvicted);
             telemetry.End(context, request, Stopwatch.GetElapsedTime(started), activity);
         }

@@ -16,7 +16,7 @@ namespace RaftStore.Services.Overload;
 /// work has a cost that is known only afterwards, so it waits in its client's own <see cref="ClientLoad"/>. That is the
 /// time slices of scans, and the writes that may change or compare many keys. See <c>docs/reference/overload.md</c> and ADR 35.
 /// </remarks>
-internal sealed partial class FairQueuing
+internal sealed partial class FairQueuing(ReplicaHost host, ServerSettings settings, ILoggerFactory loggers)
 {
     /// <summary>
     /// The lowest concurrency limit, in seats (a small request takes one seat). This limit admits enough small requests
@@ -33,26 +33,14 @@ internal sealed partial class FairQueuing
     /// <summary>How much delay the requests in flight may add to a newcomer's, under overload.</summary>
     private static readonly TimeSpan TargetDelay = TimeSpan.FromMilliseconds(20);
 
-    private readonly ReplicaHost _host;
-    private readonly ServerSettings _settings;
-    private readonly PriorityLevel _operators;
-    private readonly PriorityLevel _writes;
-    private readonly PriorityLevel _reads;
-    private readonly ILogger _log;
+    private readonly PriorityLevel _operators = NewSharedLevel("operators", host);
+    private readonly PriorityLevel _writes = NewSharedLevel("writes", host);
+    private readonly PriorityLevel _reads = NewSharedLevel("reads", host);
+    private readonly ILogger _log = loggers.CreateLogger("RaftStore.Http");
     private readonly LogThrottle _warnings = new(intervalMs: 10_000);
 
-    public FairQueuing(ReplicaHost host, ServerSettings settings, ILoggerFactory loggers)
-    {
-        _host = host;
-        _settings = settings;
-        _log = loggers.CreateLogger("RaftStore.Http");
-        _operators = NewSharedLevel("operators");
-        _writes = NewSharedLevel("writes");
-        _reads = NewSharedLevel("reads");
-    }
-
     /// <summary>The long work of each client.</summary>
-    public ClientLoads Clients => _host.Budget.Clients;
+    public ClientLoads Clients => host.Budget.Clients;
 
     /// <summary>The shared levels, and those of the clients that have long work now.</summary>
     public IReadOnlyList<PriorityLevel> Levels => [_operators, _writes, _reads, .. Clients.Levels];
@@ -84,7 +72,7 @@ internal sealed partial class FairQueuing
     /// core.
     /// </summary>
     private long CostPerSecond =>
-        Math.Max(KvLimits.Default.MaxRequestCost, _host.StartedReplica.View?.Limits.MaxRequestCost ?? 0);
+        Math.Max(KvLimits.Default.MaxRequestCost, host.StartedReplica.View?.Limits.MaxRequestCost ?? 0);
 
     /// <summary>
     /// Admits a write, or the ReadIndex of a linearizable read. The request starts at once if the concurrency limit
@@ -154,7 +142,7 @@ internal sealed partial class FairQueuing
     {
         ClientId client = rejected.Flow.Client;
         string level = rejected.Level.Name;
-        if (_warnings.TryPass(_host.Clock.NowMs, out _))
+        if (_warnings.TryPass(host.Clock.NowMs, out _))
         {
             LogRejected(_log, client, level, rejected.Level.Load.Rejected);
         }
@@ -193,10 +181,10 @@ internal sealed partial class FairQueuing
         return new AdmissionTicket(queued, permit, cost - seats);
     }
 
-    private PriorityLevel NewSharedLevel(string name)
+    private static PriorityLevel NewSharedLevel(string name, ReplicaHost host)
     {
-        AdaptiveLimit limit = new(MinSeats, MaxSeats, TargetDelay, () => _host.StartedReplica.Counters.ApplyTimeUs);
-        return new PriorityLevel(name, limit, _host.Supervisor);
+        AdaptiveLimit limit = new(MinSeats, MaxSeats, TargetDelay, () => host.StartedReplica.Counters.ApplyTimeUs);
+        return new PriorityLevel(name, limit, host.Supervisor);
     }
 
     /// <summary>
@@ -204,7 +192,7 @@ internal sealed partial class FairQueuing
     /// proposed just before its deadline, and then time out with an unknown outcome.
     /// </summary>
     private long MaxWaitMs(in ServiceCallContext call) =>
-        (call.DeadlineFrom(_host.Clock.NowMs, _settings) - _host.Clock.NowMs) * 3 / 4;
+        (call.DeadlineFrom(host.Clock.NowMs, settings) - host.Clock.NowMs) * 3 / 4;
 
     /// <summary>Creates the request for a time slice.</summary>
     /// <returns>
