@@ -4,7 +4,7 @@ namespace RaftStore.Raft;
 /// The core's own random number generator (SplitMix64). A seed gives the same numbers on every machine and in every
 /// version, so simulations can be replayed.
 /// </summary>
-internal sealed class Prng(ulong seed)
+public sealed class Prng(ulong seed)
 {
     private ulong _state = seed;
 

@@ -4,19 +4,9 @@ namespace RaftStore.Cluster.Overload;
 /// <param name="Seats">The current limit.</param>
 /// <param name="UsedSeats">The seats in use, including reserve seats.</param>
 /// <param name="Waiting">The number of queued requests.</param>
-/// <param name="Queued">How many requests have been queued so far.</param>
-/// <param name="Rejected">How many queued requests have been rejected so far.</param>
-/// <param name="Waited">The total time that requests have spent in the queue.</param>
-internal readonly record struct PriorityLevelStats(
-    long Seats,
-    long UsedSeats,
-    int Waiting,
-    long Queued,
-    long Rejected,
-    TimeSpan Waited
-);
+internal readonly record struct PriorityLevelStats(long Seats, long UsedSeats, int Waiting, QueueTotals Totals);
 
-/// <summary>The counters of <see cref="PriorityLevelStats"/>. All clients' levels of one kind share them.</summary>
+/// <summary>What a level has queued so far. All clients' levels of one kind share one of these.</summary>
 internal sealed class QueueTotals
 {
     public long Queued;
@@ -40,7 +30,7 @@ internal sealed class QueueTotals
 /// </remarks>
 internal sealed class PriorityLevel
 {
-    /// <summary>How often waiting requests are checked for timeouts.</summary>
+    /// <summary>How often waiting requests are checked for timeouts, and for debt that is paid off.</summary>
     private static readonly TimeSpan SweepInterval = TimeSpan.FromMilliseconds(50);
 
     private readonly Lock _gate = new();
@@ -77,10 +67,6 @@ internal sealed class PriorityLevel
     /// <summary>The client whose long work this level runs; null if all clients share the level.</summary>
     public ClientLoad? Owner { get; init; }
 
-    /// <summary>True if a new request need not wait.</summary>
-    public bool HasFreeSeat =>
-        Volatile.Read(ref _waiting) == 0 && Volatile.Read(ref _usedSeats) < Limit && DebtWait == TimeSpan.Zero;
-
     /// <summary>True if a request has missed the latency target within the last second.</summary>
     public bool IsSlow => NowUs < Volatile.Read(ref _slowUntilUs);
 
@@ -97,14 +83,7 @@ internal sealed class PriorityLevel
         {
             lock (_gate)
             {
-                return new(
-                    Limit,
-                    _usedSeats + _usedReserve,
-                    _fairQueue.Count,
-                    Totals.Queued,
-                    Totals.Rejected,
-                    TimeSpan.FromMicroseconds(Totals.WaitedUs)
-                );
+                return new(Limit, _usedSeats + _usedReserve, _fairQueue.Count, Totals);
             }
         }
     }
@@ -119,7 +98,7 @@ internal sealed class PriorityLevel
     /// <summary>The current time on a monotonic clock, in microseconds since approximately 1970.</summary>
     public long NowUs => _offsetUs + (Supervisor.Time.GetElapsedTime(0).Ticks / TimeSpan.TicksPerMicrosecond);
 
-    private TimeSpan DebtWait => Owner?.Wait ?? TimeSpan.Zero;
+    private bool MayStart => Volatile.Read(ref _usedSeats) < Limit && (Owner is null || Owner.Wait == TimeSpan.Zero);
 
     /// <summary>
     /// Takes seats without waiting. If no seat is free, the caller should await a <see cref="QueuedRequest"/> instead.
@@ -130,7 +109,7 @@ internal sealed class PriorityLevel
     /// </remarks>
     public bool TryTake(long cost, out ConcurrencyPermit seats)
     {
-        bool isFree = HasFreeSeat;
+        bool isFree = Volatile.Read(ref _waiting) == 0 && MayStart;
         seats = isFree ? Take(cost, NowUs) : default;
         return isFree;
     }
@@ -208,18 +187,12 @@ internal sealed class PriorityLevel
 
     private void Dispatch(long nowUs)
     {
-        TimeSpan wait = DebtWait;
-        while (wait == TimeSpan.Zero && _fairQueue.Count > 0 && Volatile.Read(ref _usedSeats) < Limit)
+        while (_fairQueue.Count > 0 && MayStart)
         {
             Start(_fairQueue.Dequeue(), nowUs, isReserve: false);
         }
 
         Volatile.Write(ref _waiting, _fairQueue.Count);
-        if (_fairQueue.Count > 0 && wait > TimeSpan.Zero && wait < SweepInterval)
-        {
-            // Sweep as soon as the wait ends. Round up, because timers count whole milliseconds.
-            _sweeper?.Change(TimeSpan.FromMilliseconds(Math.Ceiling(wait.TotalMilliseconds)), SweepInterval);
-        }
     }
 
     private void Reject(QueuedRequest request, long nowUs)

@@ -16,10 +16,10 @@ internal sealed class RequestIdGenerator
     /// </summary>
     public RequestIdGenerator(RaftOptions options, RaftInitialState initial)
     {
-        _random = SplitMix64.Mix(options.Seed);
-        _random = SplitMix64.Mix(_random ^ (ulong)initial.NowMs);
-        _random = SplitMix64.Mix(_random ^ (ulong)initial.HardState.Term);
-        _random = SplitMix64.Mix(_random ^ options.Id.Value);
+        _random = new Prng(options.Seed).Next();
+        _random = new Prng(_random ^ (ulong)initial.NowMs).Next();
+        _random = new Prng(_random ^ (ulong)initial.HardState.Term).Next();
+        _random = new Prng(_random ^ options.Id.Value).Next();
         NextRun();
     }
 
@@ -41,7 +41,7 @@ internal sealed class RequestIdGenerator
     // Use only 30 bits of an id's upper half, because FrameDecoder rejects larger ids.
     private void NextRun()
     {
-        _random = SplitMix64.Mix(_random);
+        _random = new Prng(_random).Next();
         _run = (_random & 0x3FFF_FFFF) << 32;
         _next = 0;
     }

@@ -364,13 +364,13 @@ internal sealed class ServerMetrics(
         Level(
             "raftstore_queue_queued_total",
             "Requests, or slices of scans, that had to wait, by priority `level`.",
-            load => load.Queued
+            load => load.Totals.Queued
         );
         Level("raftstore_queue_wait_seconds_total", "The time that those requests waited, by priority `level`.", load =>
-            load.Waited.TotalSeconds
+            load.Totals.WaitedUs / 1e6
         );
         Level("raftstore_queue_rejected_total", "Requests that left the queue with 429, by priority `level`.", load =>
-            load.Rejected
+            load.Totals.Rejected
         );
         Add(
             "raftstore_request_cost_total",

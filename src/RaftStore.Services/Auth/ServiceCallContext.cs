@@ -35,9 +35,9 @@ internal readonly record struct ServiceCallContext(
     public bool IsRenewal { get; init; }
 
     /// <summary>
-    /// True if a write may change or compare many keys. Its cost is then measured, and counts against its client.
+    /// The seats for keys that a write changes although its command does not name them. A write with any is long work.
     /// </summary>
-    public bool IsLong { get; init; }
+    public long ExtraSeats { get; init; }
 
     /// <summary>Cancelled when the client leaves. A long read then ends with its time slice. Writes go on.</summary>
     public CancellationToken Aborted { get; init; }

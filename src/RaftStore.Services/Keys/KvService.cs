@@ -136,8 +136,8 @@ internal sealed class KvService(
         }
 
         ReadOnlyMemory<byte> encoded = command.Encode();
-        long seats = RequestCost.Estimate<TCommand>(encoded.Length);
-        if (call.IsLong || typeof(TCommand) == typeof(DeleteRangeCommand))
+        long seats = RequestCost.Estimate<TCommand>(encoded.Length) + call.ExtraSeats;
+        if (call.ExtraSeats > 0 || typeof(TCommand) == typeof(DeleteRangeCommand))
         {
             return ProposeLongAsync(call, encoded, seats, command.ValueBytes > 0);
         }

@@ -117,8 +117,8 @@ internal sealed class LeaseService
         }
 
         KvLease? lease = View is { } view ? view.Table<LeasesView>().Find(leaseIn(view)) : null;
-        bool isLong = lease is not null && RequestCost.SeatsOf(lease.Keys.Count) > 0;
-        ChangeOutcome outcome = await _store.WriteAsync(call with { IsLong = isLong }, command);
+        long seats = RequestCost.SeatsOf(lease?.Keys.Count ?? 0);
+        ChangeOutcome outcome = await _store.WriteAsync(call with { ExtraSeats = seats }, command);
         if (lease is not null && outcome.Problem is null or { Type.LeavesOutcomeUnknown: true })
         {
             call.Audit?.NoteKeysOf(lease, KeyAccess.Write);

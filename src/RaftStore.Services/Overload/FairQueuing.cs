@@ -144,7 +144,7 @@ internal sealed partial class FairQueuing(ReplicaHost host, ServerSettings setti
         string level = rejected.Level.Name;
         if (_warnings.TryPass(host.Clock.NowMs, out _))
         {
-            LogRejected(_log, client, level, rejected.Level.Load.Rejected);
+            LogRejected(_log, client, level, rejected.Level.Totals.Rejected);
         }
 
         // A client in debt must pay first. Otherwise, assume that draining the queue takes as long as this wait did.

@@ -1,4 +1,3 @@
-using RaftStore.Cluster.Limits;
 using RaftStore.Cluster.Overload;
 using RaftStore.Node.Watches;
 using RaftStore.Services.Audit;
@@ -10,21 +9,18 @@ using RaftStore.Services.Overload;
 namespace RaftStore.Services.Watches;
 
 /// <summary>Opens watches for every API. Thread-safe.</summary>
-internal sealed partial class WatchService(
+internal sealed class WatchService(
     ReplicaHost host,
     KvService store,
     Authorizer permissions,
     FairQueuing fairness,
-    ServerSettings settings,
-    ILoggerFactory loggers
+    ServerSettings settings
 )
 {
     /// <summary>The memory of an idle watch, without its keys.</summary>
     private const int WatchBytes = 2 << 10;
 
     private readonly WatchHub _hub = new(host, maxStalenessMs: 2L * settings.MaxElectionTimeoutMs);
-    private readonly ILogger _log = loggers.CreateLogger("RaftStore.Http");
-    private readonly LogThrottle _warnings = new(intervalMs: 10_000);
 
     /// <summary>The size of the changes that are buffered for slow watches, in bytes.</summary>
     public long BacklogBytes => _hub.BacklogBytes;
@@ -120,27 +116,11 @@ internal sealed partial class WatchService(
         return (new WatchStream(owner, query, after ?? view.Revision, view, memory), null);
     }
 
-    /// <summary>Logs that a watch or a stream does not fit into <see cref="MemoryBudget.Resident"/>.</summary>
-    /// <returns>The error to respond with.</returns>
-    public Problem Refuse(in Caller caller)
-    {
-        MemoryPool memory = host.Budget.Resident;
-        long heldKiB = memory.HeldBy(caller.Client) >> 10;
-        if (_warnings.TryPass(host.Clock.NowMs, out _))
-        {
-            LogRefused(_log, caller.Client, heldKiB, memory.UsedBytes >> 10, memory.CapacityBytes >> 10);
-        }
-
-        return new Problem(
+    /// <summary>The error for a watch or a stream that does not fit into <see cref="MemoryBudget.Resident"/>.</summary>
+    public Problem Refuse(in Caller caller) =>
+        new(
             ProblemType.Overloaded,
-            $"This client has used its share of the node's memory for connections and watches: {heldKiB} KiB (--max-memory). End some, or use another node."
+            "This client has used its share of the node's memory for connections and watches: "
+                + $"{host.Budget.Resident.HeldBy(caller.Client) >> 10} KiB (--max-memory). End some, or use another node."
         );
-    }
-
-    [LoggerMessage(
-        1111,
-        LogLevel.Warning,
-        "This node refuses new watches and streams of {Client}, which holds {HeldKiB} KiB. All clients hold {UsedKiB} of {LimitKiB} KiB. Raise --max-memory"
-    )]
-    private static partial void LogRefused(ILogger logger, ClientId client, long heldKiB, long usedKiB, long limitKiB);
 }

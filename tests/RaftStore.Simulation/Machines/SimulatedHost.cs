@@ -64,7 +64,7 @@ internal sealed class SimulatedHost : MemberHost, IIssuerTransport, IDisposable
         NodeQuota quota = new(this, settings, NullLogger<NodeQuota>.Instance);
         Traffic = new TrafficSampler(clock);
         Store = new KvService(this, Permissions, quota, Traffic, Fairness, settings);
-        Watches = new WatchService(this, Store, Permissions, Fairness, settings, NullLoggerFactory.Instance);
+        Watches = new WatchService(this, Store, Permissions, Fairness, settings);
         History = new HistoryService(Store, Fairness, this);
         Leases = new LeaseService(this, Store, Permissions);
         Locks = new LockService(this, Store, Leases, Permissions, settings);

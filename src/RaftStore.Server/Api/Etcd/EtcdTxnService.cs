@@ -15,7 +15,6 @@ internal sealed class EtcdTxnService(NodeService node, KvService store)
     public async Task<TxnResponse> TxnAsync(EtcdCall call, TxnRequest request)
     {
         int parts = EtcdTxnValidator.Check(request);
-        MessageMemoryLimiter.HoldParts(call.Http, parts);
         KvTransaction transaction = ToTransaction(request);
 
         // The size limit should not count what our own encoding adds to the request.

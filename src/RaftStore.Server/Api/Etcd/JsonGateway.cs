@@ -81,7 +81,6 @@ internal sealed class JsonGateway(
 
         try
         {
-            MessageMemoryLimiter.HoldParts(context, requests.Count);
             context.Response.BeginStream(MediaTypes.Json);
             await RunWithTimeoutAsync(context, end =>
                 interceptor.RunStreamAsync(context, new EtcdCall(request.Call, end), call =>
@@ -223,7 +222,7 @@ internal sealed class JsonGateway(
     {
         using BodyBuffer body = new();
         Problem? refused = await BodyReader.ReadAsync(context, request.IsPublic ? PublicLimit : request.Policy, body)
-            ?? memory.CheckDecoding(body.Bytes.Span)
+            ?? memory.HoldDecoding(context, body.Bytes.Span)
             ?? await request.WaitToParseAsync(body.Bytes.Length);
         if (refused is not null)
         {

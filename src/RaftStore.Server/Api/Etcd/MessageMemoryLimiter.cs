@@ -105,7 +105,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
     }
 
     /// <summary>
-    /// Wraps a streaming method, so that the gRPC library calls <see cref="HoldDecoding"/> for each request.
+    /// Wraps a streaming method, so that the gRPC library calls <see cref="HoldDecoding{TRequest}"/> for each request.
     /// </summary>
     public Method<TRequest, TResponse> LimitDecoding<TRequest, TResponse>(Method<TRequest, TResponse> method)
     {
@@ -143,31 +143,19 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
     }
 
     /// <summary>
-    /// Rejects a JSON request whose decoded objects would exceed the memory budget, as <see cref="HoldDecoding"/> does
-    /// for gRPC. Counting opening braces counts the objects, because keys and values are in base64 and contain no
-    /// braces.
+    /// The same for a JSON request. Counting opening braces counts the objects, because keys and values are in base64
+    /// and contain no braces.
     /// </summary>
     /// <returns>Null, or the error to respond with.</returns>
-    public Problem? CheckDecoding(ReadOnlySpan<byte> json) =>
-        (long)json.Count((byte)'{') * PartBytes > budget.Transfers.MaxPermitBytes ? TooManyParts : null;
-
-    /// <summary>
-    /// Holds the memory for the parts of a JSON request until it ends. A gRPC call is charged before it is decoded.
-    /// </summary>
-    /// <param name="parts">The number of a transaction's comparisons and operations, or of a stream's messages.</param>
-    /// <exception cref="RpcException">The transaction does not fit into the memory budget now.</exception>
-    public static void HoldParts(HttpContext? context, int parts)
+    public Problem? HoldDecoding(HttpContext context, ReadOnlySpan<byte> json)
     {
-        long bytes = (long)parts * PartBytes;
-        if (bytes <= FreeBytes || context is null || context.Features.Get<ApiRequest>() is { Policy.IsGrpc: true })
+        long bytes = (long)json.Count((byte)'{') * PartBytes;
+        if (bytes <= FreeBytes || ApiRequest.Of(context).IsPublic || new RequestMemory(context).TryHold(bytes))
         {
-            return;
+            return null;
         }
 
-        if (!new RequestMemory(context).TryHold(bytes))
-        {
-            throw EtcdErrors.TooManyRequests(RequestMemory.NoMemory);
-        }
+        return bytes > budget.Transfers.MaxPermitBytes ? TooManyParts : RequestMemory.NoMemory;
     }
 
     /// <summary>Holds the memory for a response until the request ends.</summary>

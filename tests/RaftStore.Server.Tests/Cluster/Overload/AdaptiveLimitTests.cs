@@ -6,7 +6,7 @@ namespace RaftStore.Cluster.Tests.Overload;
 /// <summary>
 /// The limit in front of a model of the cluster: one FIFO queue that all nodes share, and a network delay.
 /// </summary>
-public sealed class AdaptiveLimitTests : IDisposable
+public sealed class AdaptiveLimitTests
 {
     private const long Second = 1_000_000;
 
@@ -21,8 +21,6 @@ public sealed class AdaptiveLimitTests : IDisposable
     private long _applyTimeUs;
 
     public AdaptiveLimitTests() => _harness = new LevelHarness(NewLimit());
-
-    public void Dispose() => _harness.Dispose();
 
     [Theory]
     [InlineData(1, 1000)]
@@ -103,7 +101,7 @@ public sealed class AdaptiveLimitTests : IDisposable
         Flood(_harness.Level, requests: 10, cost: 1);
         _harness.RunFor(Second);
 
-        Assert.Equal((256, 0), (_harness.Level.Load.Seats, _harness.Level.Load.Queued));
+        Assert.Equal((256, 0), (_harness.Level.Load.Seats, _harness.Level.Totals.Queued));
     }
 
     private AdaptiveLimit NewLimit() => new(256, 32 << 10, TimeSpan.FromMilliseconds(20), () => _applyTimeUs);

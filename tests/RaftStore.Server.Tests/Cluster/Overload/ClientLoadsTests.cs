@@ -85,7 +85,7 @@ public sealed class ClientLoadsTests
 
         _harness.RunFor(10 * SecondUs);
 
-        Assert.Equal([2_013_000, 2_013_000], startedUs);
+        Assert.Equal([2_050_000, 2_050_000], startedUs);
     }
 
     [Theory]

@@ -213,7 +213,7 @@ public sealed class PriorityLevelTests
         Assert.DoesNotContain(admitted, request => request.IsRejected);
         Assert.Equal(
             (0, 0, ends.Count - admitted.Count),
-            (harness.Level.Load.UsedSeats, harness.Level.Load.Waiting, harness.Level.Load.Rejected)
+            (harness.Level.Load.UsedSeats, harness.Level.Load.Waiting, harness.Level.Totals.Rejected)
         );
         Assert.Empty(harness.Level.WaitingClients());
         return ends.Keys.Select(request => request.IsRejected);

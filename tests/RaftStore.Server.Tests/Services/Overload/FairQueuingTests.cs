@@ -147,9 +147,9 @@ public sealed class FairQueuingTests
         Task<HttpResponseMessage> list = server.Client.GetAsync("/v1/kv");
         await Eventually.HoldsAsync("the list is queued", () => scans.Load.Waiting == 1);
 
-        long queued = scans.Load.Queued;
+        long queued = scans.Totals.Queued;
         Task<HttpResponseMessage> write = server.Client.PostAsync(path, Json("{}" + new string(' ', 100_000)));
-        await Eventually.HoldsAsync("the body has reached the queue", () => scans.Load.Queued > queued);
+        await Eventually.HoldsAsync("the body has reached the queue", () => scans.Totals.Queued > queued);
         long heldBytes = memory.ReservedBytes(MemoryUse.Request);
         release();
 
