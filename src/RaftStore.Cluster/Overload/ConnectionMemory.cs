@@ -64,11 +64,15 @@ internal sealed class ConnectionMemory
     /// <summary>The HTTP/2 streams that the connection has opened lately.</summary>
     public RecentCount RecentStreams { get; } = new();
 
-    /// <summary>What the pool must know of the streams and buffers: whole steps, beyond the free bytes.</summary>
+    /// <summary>What the pool must know of the streams and buffers: whole steps.</summary>
     private long MeasuredBytes => RoundUp(CountedBytes);
 
-    /// <summary>Kestrel does not return all buffers of a closed connection. But its writes go on, and still count.</summary>
-    private long CountedBytes => Volatile.Read(ref _workBytes) + (_isClosed ? 0 : Volatile.Read(ref _bufferBytes));
+    /// <summary>
+    /// A closed connection stays in memory until its last request has ended, so none of its work is free. Its buffers
+    /// no longer count, because Kestrel does not return them all.
+    /// </summary>
+    private long CountedBytes =>
+        Volatile.Read(ref _workBytes) + (_isClosed ? 0 : Volatile.Read(ref _bufferBytes) - FreeBytes);
 
     public MemoryHolding HoldingIn(MemoryPool pool) => pool == _budget.Resident ? _resident : _transfers;
 
@@ -173,7 +177,7 @@ internal sealed class ConnectionMemory
     }
 
     private static long RoundUp(long countedBytes) =>
-        (Math.Max(0, countedBytes - FreeBytes) + StepBytes - 1) / StepBytes * StepBytes;
+        (Math.Max(0, countedBytes) + StepBytes - 1) / StepBytes * StepBytes;
 
     /// <summary>Changes who pays for the connection, and moves its bytes there.</summary>
     private void Reassign(Action change)

@@ -16,7 +16,10 @@ internal sealed class MemoryGuard(MemoryBudget budget, Func<long> measure, Actio
     /// <summary>The most memory beside the store and the pools that is plausible on a node of any size.</summary>
     private const long UnexplainedBytes = 512 << 20;
 
-    /// <summary>The time that closed connections get to end their requests.</summary>
+    /// <summary>The requests of closed connections get this many rounds to end, which outlasts their timeout.</summary>
+    private const int MaxRounds = 100;
+
+    /// <summary>The pause after each round of closing connections.</summary>
     private static readonly TimeSpan ClosingTime = TimeSpan.FromMilliseconds(50);
 
     private readonly Lock _gate = new();
@@ -88,16 +91,16 @@ internal sealed class MemoryGuard(MemoryBudget budget, Func<long> measure, Actio
         Queue<(ConnectionMemory Connection, long Streams)> busy = new(FindBusiest());
         long leftStreams = busy.Sum(one => one.Streams);
         long sparedStreams = leftStreams / 8;
-        while (measure() > targetBytes)
+        for (int round = 0; measure() > targetBytes; round++)
         {
-            if (leftStreams <= sparedStreams)
+            if (leftStreams <= sparedStreams && (budget.Transfers.EvictedBytes == 0 || round >= MaxRounds))
             {
                 _keptBytes = measure();
                 return;
             }
 
-            long half = leftStreams / 2;
-            while (leftStreams > half)
+            long keptStreams = Math.Max(leftStreams / 2, sparedStreams);
+            while (leftStreams > keptStreams)
             {
                 leftStreams -= busy.Peek().Streams;
                 busy.Dequeue().Connection.Evict();

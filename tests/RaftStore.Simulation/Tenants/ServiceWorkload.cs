@@ -91,7 +91,7 @@ internal sealed class ServiceWorkload
             HostInvariants.CheckIdle(host);
             World.Coverage.Hit(
                 "request waited in a queue of the services",
-                host.Fairness.Totals.Sum(total => total.Totals.Queued)
+                host.Fairness.Totals.Sum(total => total.Load.Totals.Queued)
             );
         }
     }
