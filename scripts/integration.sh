@@ -59,13 +59,16 @@
 #                 under CPU overload; OVERLOAD_SECONDS=N says for how long (60)
 #   Fleet         a node restarts under AGENTS=N (600) clients with mutual TLS,
 #                 and none may lose its lease of LEASE_SECONDS=N (10, or more on
-#                 a slow machine); needs the native build and an idle machine,
-#                 so it runs only if named
+#                 a slow machine); as root, a full node of 1 GiB must also take
+#                 1,500 clients; needs the native build and an idle machine, so
+#                 it runs only if named
 #   Helm          installs the chart, and runs its pods in network namespaces;
 #                 needs root
 #   Hostile       hostile clients against three nearly full nodes in cgroups of
-#                 512 MiB, for HOSTILE_SECONDS=N (1800); needs root, the native
-#                 build and an idle machine, so it runs only if named
+#                 512 MiB, for HOSTILE_SECONDS=N (1800); floods of streams against
+#                 the smallest node, for FLOOD_SECONDS=N (15) each; costly writes
+#                 on half a core, for COSTLY_SECONDS=N (300); needs root, the
+#                 native build and an idle machine, so it runs only if named
 #   Issuers       the tokens of kube-apiserver, Vault and oidc-provider, while
 #                 their keys rotate; single sign-on in Chromium
 #   Kubernetes    kubeadm's checks, kube-apiserver and the controller manager;

@@ -86,6 +86,7 @@ items:
   - { name: Metrics, href: ../reference/metrics.md }
   - { name: "Doctor, logs and traces", href: ../reference/diagnostics.md }
   - { name: Limits and quotas, href: ../reference/limits.md }
+  - { name: Overload, href: ../reference/overload.md }
   - { name: .NET options and limits, href: ../reference/dotnet.md }
   - { name: etcd compatibility, href: ../reference/etcd.md }
   - { name: "Leaders, members and versions", href: ../reference/cluster.md }

@@ -19,7 +19,6 @@ internal sealed class ConnectionMemory
     private readonly MemoryPermit _price;
     private long _workBytes;
     private long _bufferBytes;
-    private volatile bool _isClosed;
 
     /// <summary>Creates a connection that holds nothing yet.</summary>
     /// <param name="abort">Ends the connection and its requests. It is called under a lock, and must not block.</param>
@@ -38,6 +37,8 @@ internal sealed class ConnectionMemory
 
     /// <summary>True once this node has cut the connection off. It gets no more permits then.</summary>
     public bool IsEvicted { get; private set; }
+
+    public bool IsClosed { get; private set; }
 
     /// <summary>True while the connection counts for its client.</summary>
     public bool HoldsMemory => _resident.Bytes > 0 || _transfers.Bytes > 0;
@@ -72,7 +73,7 @@ internal sealed class ConnectionMemory
     /// no longer count, because Kestrel does not return them all.
     /// </summary>
     private long CountedBytes =>
-        Volatile.Read(ref _workBytes) + (_isClosed ? 0 : Volatile.Read(ref _bufferBytes) - FreeBytes);
+        Volatile.Read(ref _workBytes) + (IsClosed ? 0 : Volatile.Read(ref _bufferBytes) - FreeBytes);
 
     public MemoryHolding HoldingIn(MemoryPool pool) => pool == _budget.Resident ? _resident : _transfers;
 
@@ -82,7 +83,7 @@ internal sealed class ConnectionMemory
     /// <summary>Releases the flat price and the buffers. Work and permits last until their requests end.</summary>
     public void Close()
     {
-        _isClosed = true;
+        IsClosed = true;
         _price.Dispose();
         Report();
     }

@@ -44,7 +44,10 @@ internal sealed class QueuedRequest(PriorityLevel level, RequestFlowId flow, lon
     /// </summary>
     public ConcurrencyPermit Seats { get; set; }
 
-    /// <summary>True if the request has exceeded its maximum wait.</summary>
+    /// <summary>If this connection closes, the request leaves the queue, because it keeps the connection in memory.</summary>
+    public ConnectionMemory? Memory { get; set; }
+
+    /// <summary>True if the request has exceeded its maximum wait, or has lost its connection.</summary>
     public bool IsRejected { get; set; }
 
     /// <summary>
@@ -99,8 +102,8 @@ internal sealed class QueuedRequest(PriorityLevel level, RequestFlowId flow, lon
     /// </summary>
     public void Schedule() => Offload.Resume(this, _context);
 
-    // Always false without a maximum wait, because a comparison with null is false.
-    public bool HasExpired(long nowUs) => (nowUs - ArrivedUs) / 1000 >= MaxWaitMs;
+    // Without a maximum wait, the comparison is false.
+    public bool HasExpired(long nowUs) => (nowUs - ArrivedUs) / 1000 >= MaxWaitMs || Memory is { IsClosed: true };
 
     // Enqueue has thrown. If the request is not in a queue, nothing else would ever resume its caller.
     private void RejectUnlessQueued()

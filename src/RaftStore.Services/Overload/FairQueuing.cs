@@ -134,6 +134,7 @@ internal sealed partial class FairQueuing(ReplicaHost host, ServerSettings setti
     public async ValueTask<Problem?> FirstTimeSliceAsync(ServiceCallContext call)
     {
         QueuedRequest? queued = QueueSlice(call.Caller, MaxWaitMs(call));
+        queued?.Memory = call.Memory;
         return queued is null || await queued ? null : Explain(queued);
     }
 
@@ -177,7 +178,7 @@ internal sealed partial class FairQueuing(ReplicaHost host, ServerSettings setti
         long seats = Math.Min(cost, level.Limit);
         QueuedRequest? queued = level.TryTake(seats, out ConcurrencyPermit permit)
             ? null
-            : new(level, FlowOf(call.Caller), seats) { MaxWaitMs = MaxWaitMs(call) };
+            : new(level, FlowOf(call.Caller), seats) { MaxWaitMs = MaxWaitMs(call), Memory = call.Memory };
         return new AdmissionTicket(queued, permit, cost - seats);
     }
 

@@ -145,6 +145,21 @@ public sealed class PriorityLevelTests
     }
 
     [Fact]
+    public void Wait_ConnectionCloses_EndsWithTheNextSweep()
+    {
+        LevelHarness harness = new(AdaptiveLimit.Fixed(1));
+        Assert.True(harness.Level.TryTake(cost: 1, out _));
+        ConnectionMemory connection = new(Create(), Account("client"));
+        QueuedRequest request = new(harness.Level, new(connection.Client, 1), cost: 1) { Memory = connection };
+        LevelHarness.Send(request, _ => Assert.Fail("No seat is free."), () => { });
+
+        connection.Close();
+        harness.RunFor(50_000);
+
+        Assert.True(request.IsRejected);
+    }
+
+    [Fact]
     public void Wait_NoSeatIsEverReleased_EndsOnTime()
     {
         LevelHarness harness = new(AdaptiveLimit.Fixed(1));
