@@ -10,7 +10,9 @@ namespace RaftStore.Kv;
 /// </remarks>
 internal sealed class CostMeter
 {
-    /// <summary>Deleting a key also drops the history that it displaces. Together, that took up to a microsecond.</summary>
+    /// <summary>
+    /// Deleting a key also drops the history that it displaces. Together, that took up to a microsecond.
+    /// </summary>
     internal const int DeleteCost = 2;
 
     /// <summary>The end of a lease must also look each key up.</summary>

@@ -49,8 +49,8 @@ public sealed record KvLimits
     public int MaxValueBytes { get; init; } = 1536 << 10;
 
     /// <summary>
-    /// What one transaction, range delete or revert may cost; reading a key costs 1, and deleting it 2. The default lets
-    /// a transaction read and delete a million keys, or compare 300,000. It also limits the keys of a lease.
+    /// What one transaction, range delete or revert may cost; reading a key costs 1, and deleting it 2. The default
+    /// lets a transaction read and delete a million keys, or compare 300,000. It also limits the keys of a lease.
     /// </summary>
     public int MaxRequestCost { get; init; } = 3_000_000;
 

@@ -48,7 +48,9 @@ internal sealed class ClientLoad
     /// <summary>What those connections hold, by <see cref="MemoryPool.Index"/>.</summary>
     public long[] HeldBytes { get; } = new long[MemoryPool.PoolCount];
 
-    /// <summary>What the client's evicted connections still hold in both pools, until their requests have ended.</summary>
+    /// <summary>
+    /// What the client's evicted connections still hold in both pools, until their requests have ended.
+    /// </summary>
     public long EvictedBytes { get; set; }
 
     /// <summary>The time slices of the client's long reads. Each takes one seat.</summary>

@@ -46,7 +46,9 @@ internal sealed class ConnectionMemory
     /// <summary>The largest request or response, in bytes.</summary>
     public long MaxPermitBytes => _budget.Transfers.MaxPermitBytes;
 
-    /// <summary>How often a request or a response has released memory. It grows while the client keeps reading.</summary>
+    /// <summary>
+    /// How often a request or a response has released memory. It grows while the client keeps reading.
+    /// </summary>
     public long Releases => _transfers.Releases;
 
     /// <summary>True if this connection, or another one of its client, waits for memory.</summary>

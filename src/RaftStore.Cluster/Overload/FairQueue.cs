@@ -72,7 +72,8 @@ internal sealed class FairQueue
     }
 
     /// <summary>
-    /// Drops the empty queues whose costs no longer matter: all of them once nobody waits, because the overload is over.
+    /// Drops the empty queues whose costs no longer matter: all of them once nobody waits, because the overload is
+    /// over.
     /// </summary>
     public void Trim()
     {
@@ -116,7 +117,8 @@ internal sealed class FairQueue
         public QueuedRequest First => Requests.Peek();
 
         /// <summary>
-        /// The factor by which this queue's costs are multiplied: its client's active queues when it was last scheduled.
+        /// The factor by which this queue's costs are multiplied: its client's active queues when it was last
+        /// scheduled.
         /// </summary>
         public int Weight { get; set; }
 

@@ -39,7 +39,8 @@ internal sealed class MemoryGuard(MemoryBudget budget, Func<long> measure, Actio
     /// <summary>The resident memory above which the process is short, in bytes.</summary>
     public static long LimitBytes(MemoryShares shares, long pooledBytes)
     {
-        // A container has four thirds of the budget. Closing connections does not help against a store that is too large.
+        // A container has four thirds of the budget. Closing connections does not help against a store that is too
+        // large.
         long byContainer = (shares.TotalBytes / 8 * 9) + Math.Max(0, shares.StoreBytes - shares.MaxStore);
 
         // In a container, the runtime limits the heap to the budget. Most of the store lies outside the heap.
@@ -80,8 +81,8 @@ internal sealed class MemoryGuard(MemoryBudget budget, Func<long> measure, Actio
     }
 
     /// <summary>
-    /// Closes connections in rounds, each time those of half the remaining streams. The last eighth stays, because modest
-    /// clients are among it.
+    /// Closes connections in rounds, each time those of half the remaining streams. The last eighth stays, because
+    /// modest clients are among it.
     /// </summary>
     private async Task RelieveAsync(long targetBytes)
     {

@@ -17,7 +17,9 @@ internal sealed class MemoryPool(int index, ClientLoads clients)
 {
     public const int PoolCount = 2;
 
-    /// <summary>The threshold's multiple. With it, a client leaves at least a sixteenth of the pool to others.</summary>
+    /// <summary>
+    /// The threshold's multiple. With it, a client leaves at least a sixteenth of the pool to others.
+    /// </summary>
     private const int Factor = 15;
 
     /// <summary>New requests stop earlier, or they would take the memory that their own responses wait for.</summary>

@@ -44,7 +44,9 @@ internal sealed class QueuedRequest(PriorityLevel level, RequestFlowId flow, lon
     /// </summary>
     public ConcurrencyPermit Seats { get; set; }
 
-    /// <summary>If this connection closes, the request leaves the queue, because it keeps the connection in memory.</summary>
+    /// <summary>
+    /// If this connection closes, the request leaves the queue, because it keeps the connection in memory.
+    /// </summary>
     public ConnectionMemory? Memory { get; set; }
 
     /// <summary>True if the request has exceeded its maximum wait, or has lost its connection.</summary>

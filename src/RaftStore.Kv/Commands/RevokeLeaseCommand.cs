@@ -64,7 +64,8 @@ public readonly record struct RevokeLeaseCommand(long Id) : ICommand<RevokeLease
         KvState state = entry.State;
         state.Leases.Remove(lease);
 
-        // A lease must always be able to end, so its keys are charged but never refused. LeaseTable.HasRoom bounds them.
+        // A lease must always be able to end, so its keys are charged but never refused. LeaseTable.HasRoom bounds
+        // them.
         entry.Meter.Charge((long)CostMeter.RevokeCost * lease.KeySet.Count);
         IndexNode? likelyLeaf = null;
         foreach (byte[] key in lease.KeySet)

@@ -84,8 +84,8 @@ internal sealed class LeaseTable : StateTable
         || _countByOwner.GetValueOrDefault(account) + more <= limits.MaxClientLeases;
 
     /// <summary>
-    /// True if an existing lease may get this many more keys. Its end deletes them all at once and cannot be refused, so
-    /// it may cost only as much as one request.
+    /// True if an existing lease may get this many more keys. Its end deletes them all at once and cannot be refused,
+    /// so it may cost only as much as one request.
     /// </summary>
     internal bool HasRoom(KvLimits limits, long id, int moreKeys) =>
         (long)_leases[id].KeySet.Count + moreKeys <= limits.MaxRequestCost / CostMeter.RevokeCost;

@@ -84,7 +84,14 @@ internal sealed class ConnectionLimiter(ILogger log, Func<(int Count, string Sou
         ClosedCount++;
         if (_warnings.TryPass(Environment.TickCount64, out _))
         {
-            ClientLog.ConnectionLimit(log, limitCount, limitSource, address, held, ClosedCount);
+            ClientLog.ConnectionLimit(
+                log,
+                limitCount,
+                limitSource == "open-files" ? "ulimit -n" : $"--{limitSource}",
+                address,
+                held,
+                ClosedCount
+            );
         }
     }
 

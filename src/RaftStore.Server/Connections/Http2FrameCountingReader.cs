@@ -109,7 +109,9 @@ internal sealed class Http2FrameCountingReader(
     /// <inheritdoc/>
     public override ValueTask CompleteAsync(Exception? exception = null) => transport.Input.CompleteAsync(exception);
 
-    /// <summary>Kestrel allocates a stream before a handler can refuse it. So new streams wait here if they must.</summary>
+    /// <summary>
+    /// Kestrel allocates a stream before a handler can refuse it. So new streams wait here if they must.
+    /// </summary>
     private async Task AdmitStreamsAsync(CancellationToken cancellationToken)
     {
         if (budget.NewStreams == Http2FrameRateLimiter.MaxStreamsPerRead)

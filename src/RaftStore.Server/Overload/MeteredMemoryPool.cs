@@ -44,7 +44,9 @@ internal sealed class MeteredMemoryPool(MemoryPool<byte> blocks, ConnectionMemor
         return metered;
     }
 
-    /// <summary>Keeps the charge for a stream whose handler has returned, until its response's last buffer is.</summary>
+    /// <summary>
+    /// Keeps the charge for a stream whose handler has returned, until its response's last buffer is.
+    /// </summary>
     /// <param name="streamBytes">What was counted for the stream.</param>
     public void ReleaseWhenSent(PipeWriter response, long streamBytes)
     {

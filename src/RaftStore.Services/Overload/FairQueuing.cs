@@ -14,7 +14,8 @@ namespace RaftStore.Services.Overload;
 /// <remarks>
 /// All clients share three levels for short work: operators (admin requests and lease renewals), writes and reads. Long
 /// work has a cost that is known only afterwards, so it waits in its client's own <see cref="ClientLoad"/>. That is the
-/// time slices of scans, and the writes that may change or compare many keys. See <c>docs/reference/overload.md</c> and ADR 35.
+/// time slices of scans, and the writes that may change or compare many keys. See <c>docs/reference/overload.md</c> and
+/// ADR 35.
 /// </remarks>
 internal sealed partial class FairQueuing(ReplicaHost host, ServerSettings settings, ILoggerFactory loggers)
 {
@@ -45,7 +46,9 @@ internal sealed partial class FairQueuing(ReplicaHost host, ServerSettings setti
     /// <summary>The shared levels, and those of the clients that have long work now.</summary>
     public IReadOnlyList<PriorityLevel> Levels => [_operators, _writes, _reads, .. Clients.Levels];
 
-    /// <summary>The load of each kind of level. For long work, it is the sum over all clients, with one's seats.</summary>
+    /// <summary>
+    /// The load of each kind of level. For long work, it is the sum over all clients, with one's seats.
+    /// </summary>
     public IEnumerable<(string Level, PriorityLevelStats Load)> Totals
     {
         get
@@ -98,8 +101,8 @@ internal sealed partial class FairQueuing(ReplicaHost host, ServerSettings setti
     /// Admits a long write among its client's long work. Afterwards, it needs <see cref="Admit"/> like any other write.
     /// </summary>
     /// <remarks>
-    /// Every node repeats such a write's work, while the node that receives it has almost no other work with it. At that
-    /// node's own pace, a node that also serves clients would fall ever further behind.
+    /// Every node repeats such a write's work, while the node that receives it has almost no other work with it. At
+    /// that node's own pace, a node that also serves clients would fall ever further behind.
     /// </remarks>
     public AdmissionTicket AdmitLongWrite(in ServiceCallContext call) =>
         Enter(Clients.OfWorking(call.Caller.Client).Writes, call, cost: 1);
@@ -197,8 +200,8 @@ internal sealed partial class FairQueuing(ReplicaHost host, ServerSettings setti
 
     /// <summary>Creates the request for a time slice.</summary>
     /// <returns>
-    /// Null if the caller may simply go on. That harms nobody if no other work waits for a thread, and the client has no
-    /// other long work and no debt.
+    /// Null if the caller may simply go on. That harms nobody if no other work waits for a thread, and the client has
+    /// no other long work and no debt.
     /// </returns>
     private QueuedRequest? QueueSlice(in Caller caller, long? maxWaitMs)
     {

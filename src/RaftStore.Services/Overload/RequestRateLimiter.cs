@@ -8,7 +8,9 @@ namespace RaftStore.Services.Overload;
 /// <summary>The fixed cap on each client's requests, <c>--rate-limit</c>. Idle clients are forgotten.</summary>
 internal sealed class RequestRateLimiter(ServerSettings settings) : IDisposable
 {
-    /// <summary>A token bucket is refilled this often in a second, so that a client is not blocked for a whole one.</summary>
+    /// <summary>
+    /// A token bucket is refilled this often in a second, so that a client is not blocked for a whole one.
+    /// </summary>
     private const int RefillsPerSecond = 10;
 
     private static readonly Problem TooFast = new(

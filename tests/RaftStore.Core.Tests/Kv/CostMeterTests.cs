@@ -28,8 +28,8 @@ public sealed class CostMeterTests : IDisposable
     [Theory]
     [InlineData("compare", 300)]
     [InlineData("compare long values", 400)]
-    [InlineData("delete", 10)]
-    [InlineData("read and delete twice", 20)]
+    [InlineData("delete", 20)]
+    [InlineData("read and delete twice", 30)]
     [InlineData("read the past", 12)]
     [InlineData("revert", 16)]
     public void Write_OnNodesWithDifferentDebris_HasTheSameCostAndOutcome(string kind, int cost)

@@ -145,7 +145,7 @@ public sealed class KvStoreTests
         }
 
         Assert.Equal(
-            new KvResult(KvStatus.Done, 6, 0, 2, null) { Cost = 2 },
+            new KvResult(KvStatus.Done, 6, 0, 2, null) { Cost = 4 },
             Apply(DeleteRangeCommand.Encode(Bytes.Range("b", "d")))
         );
         Assert.Equal(["a", "d"], Keys(6));

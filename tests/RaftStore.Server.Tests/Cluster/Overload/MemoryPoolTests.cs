@@ -270,8 +270,8 @@ public sealed class MemoryPoolTests
         ConnectionMemory asking = Connect("b");
         using (Connect("a").TryAcquire(MemoryUse.Response, 1000))
         {
-            Task<MemoryPermit?> timedOut = WaitAsync(asking, 700);
-            _time.Advance(Long);
+            Task<MemoryPermit?> timedOut = asking.AcquireAsync(MemoryUse.Response, 700, Patience, default).AsTask();
+            _time.Advance(Patience);
             Assert.Null(await timedOut);
             Assert.Null(await WaitAsync(asking, asking.MaxPermitBytes + 1));
             await Assert.ThrowsAnyAsync<OperationCanceledException>(async () =>

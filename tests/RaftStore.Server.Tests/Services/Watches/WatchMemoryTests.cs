@@ -47,7 +47,7 @@ public sealed class WatchMemoryTests : IAsyncLifetime
     public async Task Read_WithoutMemory_TakesOnlySmallChangesAndTheRestLater()
     {
         (WatchStream large, WatchStream small) = (await WatchAsync(Only("large")), await WatchAsync(Only("small")));
-        Action restore = Budget.Transfers.Exhaust();
+        Action restore = LeaveRoomOnlyForThePut();
         await _etcd.PutAsync("large", LongValue);
         await _etcd.PutAsync("small", "v");
 
@@ -68,7 +68,7 @@ public sealed class WatchMemoryTests : IAsyncLifetime
         await CreateAsync(stream, "small");
         long bytes = WatchBytes;
         await CreateAsync(stream, "large");
-        Action restore = Budget.Transfers.Exhaust();
+        Action restore = LeaveRoomOnlyForThePut();
         await _etcd.PutAsync("large", LongValue);
         await _etcd.PutAsync("small", "v");
         Assert.Equal(1, (await stream.NextAsync()).WatchId);
@@ -179,6 +179,15 @@ public sealed class WatchMemoryTests : IAsyncLifetime
 
         Assert.Contains("another connection", refused.Trailers.GetValue("raftstore-reason"));
         await etcd.PutAsync("other", "v");
+    }
+
+    /// <summary>A change takes twice its value, so it does not fit.</summary>
+    /// <returns>An action that restores the pool.</returns>
+    private Action LeaveRoomOnlyForThePut()
+    {
+        Action restore = Budget.Transfers.Exhaust();
+        Budget.Transfers.Resize(LongValue.Length * 7 / 4, limitBytes: long.MaxValue, Budget.Transfers.MaxPermitBytes);
+        return restore;
     }
 
     private static WatchQuery Only(string key) => new(KvRange.Only(Bytes(key)));
