@@ -151,7 +151,7 @@ public sealed class KvStoreTests
         Assert.Equal(["a", "d"], Keys(6));
         Assert.Equal(["a", "b", "c", "d"], Keys(5));
         Assert.Equal(
-            new KvResult(KvStatus.Done, 7, 0, 2, null) { Cost = 2 },
+            new KvResult(KvStatus.Done, 7, 0, 2, null) { Cost = 4 },
             Apply(DeleteRangeCommand.Encode(Bytes.Range("", null)))
         );
         Assert.Equal(0, _store.Current.KeyCount);

@@ -84,6 +84,7 @@ public sealed class RequestCostTests : IAsyncLifetime
         DeleteRangeRequest all = new() { Key = Bytes("t/"), RangeEnd = Bytes("t0") };
         Assert.Contains(Limit, (await _etcd.RefusalAsync(EtcdMethods.DeleteRange, all)).Message);
         Assert.Equal(30, (await _etcd.ListAsync("t/")).Count);
+        await _server.SetAsync(Limit, 40);
         Assert.True(
             (
                 await _etcd.CallAsync(EtcdMethods.Txn, new TxnRequest { Compare = [compare], Success = [delete] })
