@@ -12,6 +12,8 @@ internal sealed class ConnectionMemory
     /// <summary>The pool learns of streams and buffers in steps of this size, which saves most of its work.</summary>
     public const int StepBytes = 64 << 10;
 
+    private const int HalfLifeSeconds = 5;
+
     private readonly MemoryBudget _budget;
     private readonly Action _abort;
     private readonly MemoryHolding _resident;
@@ -19,6 +21,8 @@ internal sealed class ConnectionMemory
     private readonly MemoryPermit _price;
     private long _workBytes;
     private long _bufferBytes;
+    private long _recentBytes;
+    private long _recentPeriod;
 
     /// <summary>Creates a connection that holds nothing yet.</summary>
     /// <param name="abort">Ends the connection and its requests. It is called under a lock, and must not block.</param>
@@ -55,17 +59,19 @@ internal sealed class ConnectionMemory
     public bool IsClientWaiting => _budget.Transfers.HasWaiterOf(Client);
 
     /// <summary>
-    /// True while the client's evicted connections still hold much. New streams must wait then, or the client could
-    /// reconnect faster than the node cleans up after it.
+    /// True if new streams should wait for a moment, because even refusing them takes memory. That is while the pool is
+    /// overdrawn and this connection has a part in it, or while its client's evicted connections still hold much.
     /// </summary>
     public bool MustPause =>
-        _budget.Transfers.EvictedBytes > 0
-        && _budget.Clients.Find(Client)?.EvictedBytes > _budget.Transfers.CapacityBytes / 4;
+        (_transfers.Bytes > 0 && _budget.Transfers.UsedBytes > _budget.Transfers.CapacityBytes)
+        || _budget.Clients.Find(Client)?.EvictedBytes > _budget.Transfers.CapacityBytes / 4;
 
     public Supervisor Supervisor => _budget.Clients.Supervisor;
 
-    /// <summary>The HTTP/2 streams that the connection has opened lately.</summary>
-    public RecentCount RecentStreams { get; } = new();
+    /// <summary>The size of the streams that the connection has opened lately. It halves every five seconds.</summary>
+    public long RecentStreamBytes => _recentBytes >> (int)Math.Min(Period - _recentPeriod, 63);
+
+    private long Period => (long)Supervisor.Time.GetElapsedTime(0).TotalSeconds / HalfLifeSeconds;
 
     /// <summary>What the pool must know of the streams and buffers: whole steps.</summary>
     private long MeasuredBytes => RoundUp(CountedBytes);
@@ -100,6 +106,13 @@ internal sealed class ConnectionMemory
         {
             Reassign(() => Client = client);
         }
+    }
+
+    /// <summary>Adds to <see cref="RecentStreamBytes"/>. A race may lose an addition, which is harmless.</summary>
+    public void NoteStreams(long bytes)
+    {
+        _recentBytes = RecentStreamBytes + bytes;
+        _recentPeriod = Period;
     }
 
     /// <summary>Cuts the connection off, because its memory is needed.</summary>
@@ -147,7 +160,10 @@ internal sealed class ConnectionMemory
         // Ask even if the present step has room, because memory that could not be refused may have begun that step.
         long neededBytes = RoundUp(CountedBytes + bytes);
         long missingBytes = Math.Max(0, neededBytes - _transfers.Bytes);
-        if (neededBytes > 0 && !_budget.Transfers.HasRoom(NewPermit(MemoryUse.Request), missingBytes, mayEvict: true))
+        if (
+            neededBytes > _transfers.ReservedBytes
+            && !_budget.Transfers.HasRoom(NewPermit(MemoryUse.Request), missingBytes, mayEvict: true)
+        )
         {
             return false;
         }

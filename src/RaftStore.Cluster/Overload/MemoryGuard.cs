@@ -31,8 +31,6 @@ internal sealed class MemoryGuard(MemoryBudget budget, Func<long> measure, Actio
 
     private Supervisor Supervisor => budget.Clients.Supervisor;
 
-    private long NowMs => (long)Supervisor.Time.GetElapsedTime(0).TotalMilliseconds;
-
     /// <summary>How far memory must fall below its limit, so that the next collection is not due at once.</summary>
     private long MarginBytes => Math.Min(budget.TotalBytes / 16, UnexplainedBytes / 4);
 
@@ -51,59 +49,65 @@ internal sealed class MemoryGuard(MemoryBudget budget, Func<long> measure, Actio
         return Math.Min(Math.Min(byContainer, byRuntime), byNeed);
     }
 
-    /// <summary>Counts new streams before the web server gets them.</summary>
+    /// <summary>Lets new streams pass. Call this before the web server gets them.</summary>
     /// <returns>Completes at once, unless memory is being freed. The connection may be evicted afterwards.</returns>
-    public Task AdmitAsync(ConnectionMemory connection, int streams)
+    public async ValueTask AdmitAsync()
     {
-        connection.RecentStreams.Add(streams, NowMs);
-        if (_relief.IsCompleted && GC.GetTotalAllocatedBytes() - _checkedAtAllocatedBytes >= CheckBytes)
+        // Each waiter checks again, because those before it may have used up what was freed.
+        while (Check() is { IsCompleted: false } relief)
         {
-            Check();
+            await relief.WaitAsync(CancellationToken.None);
         }
-
-        return _relief.WaitAsync(CancellationToken.None);
     }
 
-    private void Check()
+    /// <summary>Starts a relief if the process is short, and returns the latest one.</summary>
+    private Task Check()
     {
+        if (GC.GetTotalAllocatedBytes() - _checkedAtAllocatedBytes < CheckBytes)
+        {
+            return _relief;
+        }
+
         lock (_gate)
         {
             _checkedAtAllocatedBytes = GC.GetTotalAllocatedBytes();
             long residentBytes = measure();
             _keptBytes = Math.Min(_keptBytes, residentBytes);
             long pooledBytes = budget.Resident.UsedBytes + budget.Transfers.UsedBytes;
-            long limitBytes = Math.Max(LimitBytes(budget.Shares, pooledBytes), _keptBytes + (2 * MarginBytes));
+            long limitBytes = Math.Max(LimitBytes(budget.Shares, pooledBytes), _keptBytes + MarginBytes);
             if (residentBytes > limitBytes && _relief.IsCompleted)
             {
                 _relief = Supervisor.RunAsync(Job.Connection, () => RelieveAsync(limitBytes - MarginBytes));
             }
+
+            return _relief;
         }
     }
 
     /// <summary>
-    /// Closes connections in rounds, each time those of half the remaining streams. The last eighth stays, because
-    /// modest clients are among it.
+    /// Closes connections in rounds, each time those with half of the remaining recent streams. Modest clients are among
+    /// the last eighth, which stays. So do streams that are too few to explain anything.
     /// </summary>
     private async Task RelieveAsync(long targetBytes)
     {
         // Leave the caller's thread, which serves other connections too.
         await Task.Yield();
         collectGarbage();
-        Queue<(ConnectionMemory Connection, long Streams)> busy = new(FindBusiest());
-        long leftStreams = busy.Sum(one => one.Streams);
-        long sparedStreams = leftStreams / 8;
+        Queue<(ConnectionMemory Connection, long Bytes)> busy = FindBusiest();
+        long leftBytes = busy.Sum(one => one.Bytes);
+        long sparedBytes = Math.Max(leftBytes / 8, CheckBytes);
         for (int round = 0; measure() > targetBytes; round++)
         {
-            if (leftStreams <= sparedStreams && (budget.Transfers.EvictedBytes == 0 || round >= MaxRounds))
+            if (leftBytes <= sparedBytes && (budget.Transfers.EvictedBytes == 0 || round >= MaxRounds))
             {
                 _keptBytes = measure();
                 return;
             }
 
-            long keptStreams = Math.Max(leftStreams / 2, sparedStreams);
-            while (leftStreams > keptStreams)
+            long half = Math.Max(leftBytes / 2, sparedBytes);
+            while (leftBytes > half)
             {
-                leftStreams -= busy.Peek().Streams;
+                leftBytes -= busy.Peek().Bytes;
                 busy.Dequeue().Connection.Evict();
             }
 
@@ -113,38 +117,16 @@ internal sealed class MemoryGuard(MemoryBudget budget, Func<long> measure, Actio
     }
 
     /// <summary>All connections: those of the client with most recent streams first, and its busiest first.</summary>
-    private (ConnectionMemory Connection, long Streams)[] FindBusiest()
+    private Queue<(ConnectionMemory Connection, long Bytes)> FindBusiest()
     {
         lock (budget.Clients.Gate)
         {
-            long nowMs = NowMs;
-            return
-            [
-                .. budget
-                    .Clients.All.OrderByDescending(client => client.Connections.Sum(StreamsOf))
-                    .SelectMany(client => client.Connections.OrderByDescending(StreamsOf))
-                    .Select(connection => (Connection: connection, Streams: StreamsOf(connection)))
-                    .Where(one => one.Streams > 0),
-            ];
-
-            long StreamsOf(ConnectionMemory connection) => connection.RecentStreams.At(nowMs);
+            return new(
+                budget
+                    .Clients.All.OrderByDescending(client => client.Connections.Sum(one => one.RecentStreamBytes))
+                    .SelectMany(client => client.Connections.OrderByDescending(one => one.RecentStreamBytes))
+                    .Select(one => (one, one.RecentStreamBytes))
+            );
         }
-    }
-}
-
-/// <summary>A count that halves every ten seconds. One thread adds to it, and any may read it.</summary>
-internal sealed class RecentCount
-{
-    private const int HalfLifeMs = 10_000;
-
-    private long _count;
-    private long _period;
-
-    public long At(long nowMs) => _count >> (int)Math.Clamp((nowMs / HalfLifeMs) - _period, 0, 63);
-
-    public void Add(long count, long nowMs)
-    {
-        _count = At(nowMs) + count;
-        _period = nowMs / HalfLifeMs;
     }
 }

@@ -22,10 +22,13 @@ internal sealed class Http2FrameCountingReader(
     ILogger log
 ) : PipeReader, IDuplexPipe
 {
-    /// <summary>How long reading pauses before a flooding connection is closed.</summary>
+    /// <summary>The longest pause of reading. It also stops the window updates that would free memory.</summary>
     private const int PauseMs = 1000;
 
     private const int PollIntervalMs = 10;
+
+    /// <summary>About what a stream takes without a handler, and without the text of its headers.</summary>
+    private const int IdleStreamBytes = 4 << 10;
 
     private static readonly LogThrottle Floods = new(intervalMs: 10_000);
 
@@ -112,7 +115,7 @@ internal sealed class Http2FrameCountingReader(
     /// <summary>
     /// Kestrel allocates a stream before a handler can refuse it. So new streams wait here if they must.
     /// </summary>
-    private async Task AdmitStreamsAsync(CancellationToken cancellationToken)
+    private async ValueTask AdmitStreamsAsync(CancellationToken cancellationToken)
     {
         if (budget.NewStreams == Http2FrameRateLimiter.MaxStreamsPerRead)
         {
@@ -120,14 +123,19 @@ internal sealed class Http2FrameCountingReader(
             await Task.Yield();
         }
 
-        while (_memory.MustPause && !_memory.IsEvicted)
+        for (
+            int waitedMs = 0;
+            _memory.MustPause && !_memory.IsEvicted && waitedMs < PauseMs;
+            waitedMs += PollIntervalMs
+        )
         {
             await Task.Delay(PollIntervalMs, cancellationToken);
         }
 
+        _memory.NoteStreams(budget.NewStreams * IdleStreamBytes);
         if (guard is not null)
         {
-            await guard.AdmitAsync(_memory, budget.NewStreams);
+            await guard.AdmitAsync();
         }
     }
 

@@ -6,7 +6,7 @@ namespace RaftStore.Server.Overload;
 
 /// <summary>
 /// Moves the HTTP/2 stream of a watch, a keep-alive or a wait for a lock into the resident pool. An HTTP/1.1 request
-/// has a connection to itself, whose price includes it.
+/// has a connection to itself, whose price includes it unless its headers are long.
 /// </summary>
 /// <remarks>
 /// Such streams may be only seven eighths of a connection's. If they were all, the client could not send the write or

@@ -48,7 +48,7 @@ internal sealed class MeteredMemoryPool(MemoryPool<byte> blocks, ConnectionMemor
     /// Keeps the charge for a stream whose handler has returned, until its response's last buffer is.
     /// </summary>
     /// <param name="streamBytes">What was counted for the stream.</param>
-    public void ReleaseWhenSent(PipeWriter response, long streamBytes)
+    public void HoldUntilSent(PipeWriter response, long streamBytes)
     {
         if (LastBlockOf(response) is { } last)
         {
@@ -57,8 +57,6 @@ internal sealed class MeteredMemoryPool(MemoryPool<byte> blocks, ConnectionMemor
             Interlocked.Increment(ref _unsentResponses);
             memory.AddBuffer(streamBytes);
         }
-
-        memory.AddWork(-streamBytes);
     }
 
     /// <inheritdoc/>

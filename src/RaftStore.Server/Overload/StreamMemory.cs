@@ -1,12 +1,12 @@
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Primitives;
+using RaftStore.Cluster.Overload;
 using RaftStore.Server.Requests;
 
 namespace RaftStore.Server.Overload;
 
 /// <summary>
-/// Charges an HTTP/2 stream to its connection, from the start of its request until its response has left. Does nothing
-/// for HTTP/1.1, where the connection's price includes its one request.
+/// Charges a request to its connection, from its start until its response has left: a flat price, and its headers.
 /// </summary>
 internal readonly struct StreamMemory : IDisposable
 {
@@ -15,6 +15,9 @@ internal readonly struct StreamMemory : IDisposable
     /// permit.
     /// </summary>
     private const int StreamBytes = 12 << 10;
+
+    /// <summary>A character takes two bytes, and a long target or header was measured at twice that.</summary>
+    private const int BytesPerCharacter = 4;
 
     /// <summary>
     /// HTTP/2's REFUSED_STREAM: the request was not processed, and may be sent again (RFC 9113 §8.7).
@@ -27,24 +30,26 @@ internal readonly struct StreamMemory : IDisposable
     );
 
     private readonly HttpContext _context;
-    private readonly MeteredMemoryPool? _buffers;
+    private readonly ConnectionMemory _memory;
     private readonly long _bytes;
 
     public StreamMemory(HttpContext context, ApiRequest request)
     {
         _context = context;
-        _buffers = context.Features.Get<MeteredMemoryPool>();
-        if (_buffers is null)
+        _memory = request.Memory;
+        _bytes = BytesOf(context, request.Target);
+        _memory.NoteStreams(_bytes - StreamBytes);
+        if (_bytes > ConnectionMemory.StepBytes)
         {
-            return;
+            // An idle HTTP/1.1 connection would keep the text of its last request.
+            context.Response.Headers.Connection = "close";
         }
 
-        _bytes = BytesOf(context, request.Target);
-        if (!request.Memory.TryAddWork(_bytes))
+        if (!_memory.TryAddWork(_bytes))
         {
             // Charge the stream anyway: it holds its memory until the refusal has been sent.
             MustRefuse = true;
-            request.Memory.AddWork(_bytes);
+            _memory.AddWork(_bytes);
         }
     }
 
@@ -62,7 +67,7 @@ internal readonly struct StreamMemory : IDisposable
             characters += name.Length + values.ToString().Length;
         }
 
-        return StreamBytes + (characters * sizeof(char));
+        return StreamBytes + (characters * BytesPerCharacter);
     }
 
     /// <summary>
@@ -73,10 +78,14 @@ internal readonly struct StreamMemory : IDisposable
         request.Problem = NoMemory;
         if (!request.Policy.IsGrpc)
         {
-            _context.Features.GetRequiredFeature<IHttpResetFeature>().Reset(RefusedStream);
+            _context.Features.Get<IHttpResetFeature>()?.Reset(RefusedStream);
         }
     }
 
     /// <summary>Call this after the last write to the response.</summary>
-    public void Dispose() => _buffers?.ReleaseWhenSent(_context.Response.BodyWriter, _bytes);
+    public void Dispose()
+    {
+        _context.Features.Get<MeteredMemoryPool>()?.HoldUntilSent(_context.Response.BodyWriter, _bytes);
+        _memory.AddWork(-_bytes);
+    }
 }

@@ -1,3 +1,5 @@
+using System.Collections.Concurrent;
+using Microsoft.Extensions.Time.Testing;
 using RaftStore.Cluster.Overload;
 using static RaftStore.Server.Tests.Support.Budgets;
 
@@ -11,7 +13,7 @@ public sealed class MemoryGuardTests
     private const int Burst = 32;
 
     private readonly MemoryBudget _budget = Create(256 * MiB);
-    private readonly Dictionary<ConnectionMemory, long> _heldBytes = [];
+    private readonly ConcurrentDictionary<ConnectionMemory, long> _heldBytes = [];
     private readonly MemoryGuard _guard;
     private long _garbageBytes;
     private long _otherBytes;
@@ -54,17 +56,42 @@ public sealed class MemoryGuardTests
         Assert.Equal((1, false), (_collections, busy.IsEvicted));
     }
 
+    // Defect: all waiters went on together after one check, and took several times the budget.
     [Fact]
-    public async Task Process_ThatNoConnectionExplains_CostsConnectionsOnlyOnce()
+    public async Task Flood_OnManyConnectionsAtOnce_IsCheckedAgainAfterEachRelief()
+    {
+        _garbageBytes = LimitBytes + 1;
+        long peakBytes = 0;
+
+        await Task.WhenAll(
+            Enumerable
+                .Range(0, 120)
+                .Select(_ => Connect("greedy"))
+                .ToArray()
+                .Select(async connection =>
+                {
+                    await OpenStreamsAsync(connection, Burst);
+                    peakBytes = Math.Max(peakBytes, ResidentBytes);
+                })
+        );
+
+        Assert.InRange(peakBytes, 0, LimitBytes / 4 * 5);
+    }
+
+    // Defect: the only client with streams was closed for memory that others held.
+    [Fact]
+    public async Task Process_ShortForAnotherReason_SparesAFewStreamsAndIsCollectedOnlyOnce()
     {
         _otherBytes = LimitBytes + 1;
-        ConnectionMemory first = Connect("client");
-        ConnectionMemory second = Connect("client");
+        ConnectionMemory modest = Connect("modest");
 
-        await OpenStreamsAsync(first, Burst);
-        await OpenStreamsAsync(second, Burst);
+        for (int i = 0; i < 10; i++)
+        {
+            Allocate(Burst * StreamBytes);
+            await OpenStreamsAsync(modest, 1);
+        }
 
-        Assert.Equal((true, false), (first.IsEvicted, second.IsEvicted));
+        Assert.Equal((false, 1), (modest.IsEvicted, _collections));
     }
 
     [Theory]
@@ -76,14 +103,20 @@ public sealed class MemoryGuardTests
         Assert.Equal(limitMiB, MemoryGuard.LimitBytes(new(totalMiB * MiB, storeMiB * MiB), pooledBytes: 0) / MiB);
 
     [Fact]
-    public void Count_WithTime_Halves()
+    public void RecentStreams_WithTime_Halve()
     {
-        RecentCount count = new();
-        count.Add(8, nowMs: 0);
-        count.Add(1, nowMs: 10_000);
+        FakeTimeProvider time = new();
+        ConnectionMemory connection = new(Create(time: time), Account("client"));
+        connection.NoteStreams(8);
+        time.Advance(TimeSpan.FromSeconds(5));
+        connection.NoteStreams(2);
+        time.Advance(TimeSpan.FromSeconds(5));
 
-        Assert.Equal([5, 2, 0], [count.At(19_999), count.At(20_000), count.At(long.MaxValue)]);
+        Assert.Equal(3, connection.RecentStreamBytes);
     }
+
+    /// <summary>The guard measures only after real allocations.</summary>
+    private static void Allocate(long bytes) => GC.KeepAlive(GC.AllocateUninitializedArray<byte>((int)bytes));
 
     private ConnectionMemory Connect(string account)
     {
@@ -95,10 +128,12 @@ public sealed class MemoryGuardTests
 
     private async Task OpenStreamsAsync(ConnectionMemory connection, int streams)
     {
-        // The guard measures only after real allocations.
-        GC.KeepAlive(GC.AllocateUninitializedArray<byte>(streams * (int)StreamBytes));
-        await _guard.AdmitAsync(connection, streams);
-        _heldBytes[connection] += connection.IsEvicted ? 0 : streams * StreamBytes;
+        long bytes = streams * StreamBytes;
+        connection.NoteStreams(bytes);
+        Allocate(bytes);
+        await _guard.AdmitAsync();
+        _heldBytes[connection] += connection.IsEvicted ? 0 : bytes;
+        Allocate(bytes);
     }
 
     private void Collect()

@@ -177,6 +177,28 @@ public sealed class MemoryPoolTests
         Assert.False(greedy.TryAddWork(12 << 10));
     }
 
+    // Defect: a client that read long responses as fast as it could had its further requests refused.
+    [Fact]
+    public void Work_BesideItsConnectionsOwnResponses_IsAdmitted()
+    {
+        _budget.Transfers.Resize(100 * ConnectionMemory.StepBytes);
+        ConnectionMemory busy = Connect("busy");
+        while (busy.TryAcquire(MemoryUse.Response, 10 * ConnectionMemory.StepBytes) is not null) { }
+
+        Assert.True(busy.TryAddWork(10 * ConnectionMemory.StepBytes));
+    }
+
+    [Fact]
+    public void Pool_Overdrawn_PausesOnlyThoseWhoHoldAPart()
+    {
+        _budget.Transfers.Resize(ConnectionMemory.StepBytes);
+        ConnectionMemory busy = Connect("shared");
+
+        busy.AddWork(3 * ConnectionMemory.StepBytes);
+
+        Assert.Equal((true, false), (busy.MustPause, Connect("shared").MustPause));
+    }
+
     [Fact]
     public void Client_WhoseEvictedConnectionStillHoldsMuch_PausesAlone()
     {
