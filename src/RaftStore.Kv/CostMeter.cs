@@ -16,7 +16,10 @@ internal sealed class CostMeter
     internal const int DeleteCost = 2;
 
     /// <summary>The end of a lease must also look each key up.</summary>
-    internal const int RevokeCost = 3;
+    internal const long RevokeCost = 3;
+
+    /// <summary>Looking up long keys with a common prefix takes as long for this many bytes as reading a key.</summary>
+    internal const int KeyBytesPerCost = 32;
 
     /// <summary>The work of a read's time slice. It takes about as long as sending one chunk of a response.</summary>
     private const int SliceCost = 8192;

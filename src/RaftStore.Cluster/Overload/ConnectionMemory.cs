@@ -15,7 +15,7 @@ internal sealed class ConnectionMemory
     private const int HalfLifeSeconds = 5;
 
     private readonly MemoryBudget _budget;
-    private readonly Action _abort;
+    private readonly Action? _abort;
     private readonly MemoryHolding _resident;
     private readonly MemoryHolding _transfers;
     private readonly MemoryPermit _price;
@@ -29,7 +29,7 @@ internal sealed class ConnectionMemory
     public ConnectionMemory(MemoryBudget budget, ClientId client, Action? abort = null)
     {
         _budget = budget;
-        _abort = abort ?? (() => { });
+        _abort = abort;
         _resident = new MemoryHolding(budget.Resident, this);
         _transfers = new MemoryHolding(budget.Transfers, this);
         _price = NewPermit(MemoryUse.Connection);
@@ -123,7 +123,7 @@ internal sealed class ConnectionMemory
             if (!IsEvicted)
             {
                 Reassign(() => IsEvicted = true);
-                _abort();
+                _abort?.Invoke();
             }
         }
     }

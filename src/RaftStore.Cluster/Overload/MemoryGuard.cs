@@ -29,8 +29,6 @@ internal sealed class MemoryGuard(MemoryBudget budget, Func<long> measure, Actio
     /// <summary>The memory that was left when there was nothing more to close. Only growth beyond it counts.</summary>
     private long _keptBytes;
 
-    private Supervisor Supervisor => budget.Clients.Supervisor;
-
     /// <summary>How far memory must fall below its limit, so that the next collection is not due at once.</summary>
     private long MarginBytes => Math.Min(budget.TotalBytes / 16, UnexplainedBytes / 4);
 
@@ -77,7 +75,9 @@ internal sealed class MemoryGuard(MemoryBudget budget, Func<long> measure, Actio
             long limitBytes = Math.Max(LimitBytes(budget.Shares, pooledBytes), _keptBytes + MarginBytes);
             if (residentBytes > limitBytes && _relief.IsCompleted)
             {
-                _relief = Supervisor.RunAsync(Job.Connection, () => RelieveAsync(limitBytes - MarginBytes));
+                _relief = budget.Clients.Supervisor.RunAsync(Job.Connection, () =>
+                    RelieveAsync(limitBytes - MarginBytes)
+                );
             }
 
             return _relief;
@@ -85,8 +85,8 @@ internal sealed class MemoryGuard(MemoryBudget budget, Func<long> measure, Actio
     }
 
     /// <summary>
-    /// Closes connections in rounds, each time those with half of the remaining recent streams. Modest clients are among
-    /// the last eighth, which stays. So do streams that are too few to explain anything.
+    /// Closes connections in rounds, each time those with half of the remaining recent streams. Modest clients are
+    /// among the last eighth, which stays. So do streams that are too few to explain anything.
     /// </summary>
     private async Task RelieveAsync(long targetBytes)
     {
@@ -111,7 +111,7 @@ internal sealed class MemoryGuard(MemoryBudget budget, Func<long> measure, Actio
                 busy.Dequeue().Connection.Evict();
             }
 
-            await Task.Delay(ClosingTime, Supervisor.Time);
+            await Task.Delay(ClosingTime, budget.Clients.Supervisor.Time);
             collectGarbage();
         }
     }

@@ -66,7 +66,7 @@ public readonly record struct RevokeLeaseCommand(long Id) : ICommand<RevokeLease
 
         // A lease must always be able to end, so its keys are charged but never refused. LeaseTable.HasRoom bounds
         // them.
-        entry.Meter.Charge((long)CostMeter.RevokeCost * lease.KeySet.Count);
+        entry.Meter.Charge(lease.CostToEnd());
         IndexNode? likelyLeaf = null;
         foreach (byte[] key in lease.KeySet)
         {

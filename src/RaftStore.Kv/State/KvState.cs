@@ -242,12 +242,6 @@ internal sealed class KvState
         OldestEvent is { } oldest ? Math.Max(0, oldest.Stamp.ClusterTimeMs + Limits.HistoryAgeMs - ClusterTimeMs) : 0;
 
     /// <summary>
-    /// True while compacted versions are still being dropped, and count towards <see cref="UsedBytes"/>.
-    /// </summary>
-    internal bool HasBacklog =>
-        DroppedRevision < CompactedRevision && OldestEvent is { } oldest && oldest.ModRevision <= CompactedRevision;
-
-    /// <summary>
     /// The memory that <see cref="HasDroppedRevision"/> may cost: 1/16 of the quota, but 2 to 32 MiB.
     /// </summary>
     private long MaxDroppedBytes => Math.Clamp(Limits.EffectiveQuotaBytes / 16, 2 << 20, 32 << 20);

@@ -123,5 +123,9 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsSingleK
     /// <summary>Whether a caller may read all keys of the lease.</summary>
     public bool MayBeReadBy(AccountPermissions permissions) => KeySet.IsWithin(permissions.Readable);
 
+    /// <summary>The cost of ending the lease: by the number of its keys, or by their length if that is more.</summary>
+    internal long CostToEnd(int moreKeys = 0) =>
+        Math.Max(CostMeter.RevokeCost * (KeySet.Count + moreKeys), KeyBytes / CostMeter.KeyBytesPerCost);
+
     private bool IsOwnedBy(long account) => Owner != 0 && Owner == account;
 }

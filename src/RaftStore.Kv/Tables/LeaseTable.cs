@@ -85,10 +85,10 @@ internal sealed class LeaseTable : StateTable
 
     /// <summary>
     /// True if an existing lease may get this many more keys. Its end deletes them all at once and cannot be refused,
-    /// so it may cost only as much as one request.
+    /// so it may cost only as much as one request. The last write may take it past its bytes.
     /// </summary>
     internal bool HasRoom(KvLimits limits, long id, int moreKeys) =>
-        (long)_leases[id].KeySet.Count + moreKeys <= limits.MaxRequestCost / CostMeter.RevokeCost;
+        _leases[id].CostToEnd(moreKeys) <= limits.MaxRequestCost;
 
     /// <summary>The first unused id at or above the given id.</summary>
     internal long FreeIdFrom(long id)

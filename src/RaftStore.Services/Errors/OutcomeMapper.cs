@@ -173,7 +173,7 @@ internal static class OutcomeMapper
             ),
             KvStatus.LeaseFull => new Problem(
                 ProblemType.LeaseLimit,
-                "A lease holds at most requestCostMax / 3 keys, because its end deletes them all at once. Use another lease."
+                "The lease is full: its end would cost more than requestCostMax, which by default is a million short keys. Use another lease."
             ),
             KvStatus.LockHeld => LockHeld(OwnerIn(result)),
             KvStatus.FenceFailed => new Problem(

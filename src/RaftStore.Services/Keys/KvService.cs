@@ -136,10 +136,12 @@ internal sealed class KvService(
         }
 
         ReadOnlyMemory<byte> encoded = command.Encode();
-        long seats = RequestCost.Estimate<TCommand>(encoded.Length) + call.ExtraSeats;
-        if (call.ExtraSeats > 0 || typeof(TCommand) == typeof(DeleteRangeCommand))
+        bool isRange = typeof(TCommand) == typeof(DeleteRangeCommand);
+        long longSeats = isRange ? RequestCost.RangeSeats : call.ExtraSeats;
+        long seats = RequestCost.Estimate(encoded.Length) + longSeats;
+        if (longSeats > 0)
         {
-            return ProposeLongAsync(call, encoded, seats, command.ValueBytes > 0);
+            return ProposeLongAsync(call, encoded, seats, hasValues: false);
         }
 
         return ProposeAsync(call, encoded, seats, command.ValueBytes > 0, resumeOn);
@@ -199,11 +201,11 @@ internal sealed class KvService(
         {
             call.Audit?.NoteLeases(transaction);
             using KvReader? before = Replica.OpenReader();
-            long seats = RequestCost.Estimate(transaction, command.Length) + SeatsToCompare(transaction, before);
+            long seats = RequestCost.Estimate(transaction, command.Length);
             bool hasValues = transaction.ValueBytes > 0;
             ChangeOutcome written =
                 transaction.Ranges > 0
-                    ? await ProposeLongAsync(call, command, seats, hasValues)
+                    ? await ProposeLongAsync(call, command, seats + SeatsToCompare(transaction, before), hasValues)
                     : await ProposeAsync(call, command, seats, hasValues, ContinuationThread.ThreadPool);
             return Audited(WithReader(written, before));
         }
@@ -380,7 +382,7 @@ internal sealed class KvService(
     /// </summary>
     private static long SeatsToCompare(KvTransaction transaction, KvReader? reader)
     {
-        if (reader is null || transaction.Ranges == 0)
+        if (reader is null)
         {
             return 0;
         }
@@ -412,13 +414,15 @@ internal sealed class KvService(
     {
         // The wait counts towards the request's timeout.
         call = call with { DeadlineMs = DeadlineOf(call) };
-        AdmissionTicket turn = fairness.AdmitLongWrite(call);
+        AdmissionTicket turn = fairness.AdmitLongWrite(call, seats);
         if (turn.Queued is not null && !await turn.Queued)
         {
             return new ChangeOutcome(default, fairness.Explain(turn.Queued));
         }
 
-        long cost = 0;
+        // A write that times out may still be applied, so it pays its estimate.
+        long cost = seats * RequestCost.CostPerSeat;
+        long startedMs = host.Clock.NowMs;
         try
         {
             ChangeOutcome outcome = await ProposeAsync(
@@ -428,12 +432,16 @@ internal sealed class KvService(
                 hasValues,
                 ContinuationThread.ThreadPool
             );
-            cost = outcome.Result.Cost;
+            if (outcome.Problem?.Type != ProblemType.Timeout)
+            {
+                cost = outcome.Result.Cost;
+            }
+
             return outcome;
         }
         finally
         {
-            fairness.EndLongWrite(call.Caller, turn, cost);
+            fairness.EndLongWrite(call.Caller, turn, cost, host.Clock.NowMs - startedMs);
         }
     }
 

@@ -31,6 +31,9 @@ internal sealed partial class FairQueuing(ReplicaHost host, ServerSettings setti
     /// </summary>
     private const long MaxSeats = 32 << 10;
 
+    /// <summary>A long write takes one more of its client's seats for this many of the shared ones.</summary>
+    private const long SeatsPerLongSeat = 1024;
+
     /// <summary>How much delay the requests in flight may add to a newcomer's, under overload.</summary>
     private static readonly TimeSpan TargetDelay = TimeSpan.FromMilliseconds(20);
 
@@ -53,6 +56,7 @@ internal sealed partial class FairQueuing(ReplicaHost host, ServerSettings setti
     {
         get
         {
+            // An idle client stands in, so that the levels for long work are reported even while nobody has any.
             ClientLoad idle = new(default, Clients);
             return Levels
                 .Concat([idle.Scans, idle.Writes])
@@ -104,14 +108,21 @@ internal sealed partial class FairQueuing(ReplicaHost host, ServerSettings setti
     /// Every node repeats such a write's work, while the node that receives it has almost no other work with it. At
     /// that node's own pace, a node that also serves clients would fall ever further behind.
     /// </remarks>
-    public AdmissionTicket AdmitLongWrite(in ServiceCallContext call) =>
-        Enter(Clients.OfWorking(call.Caller.Client).Writes, call, cost: 1);
+    /// <param name="seats">
+    /// The estimate for <see cref="Admit"/>. A write that is known to cost 115,000 or more runs alone.
+    /// </param>
+    public AdmissionTicket AdmitLongWrite(in ServiceCallContext call, long seats) =>
+        Enter(Clients.OfWorking(call.Caller.Client).Writes, call, cost: 1 + (seats / SeatsPerLongSeat));
 
     /// <summary>Ends a ticket of <see cref="AdmitLongWrite"/>, and adds the write to its client's debt.</summary>
     /// <param name="cost">The write's <see cref="KvResult.Cost"/>.</param>
-    public void EndLongWrite(in Caller caller, in AdmissionTicket ticket, long cost)
+    /// <param name="durationMs">
+    /// How long the write took. It raises the price, because then the nodes are slow, or busy with more such writes.
+    /// </param>
+    public void EndLongWrite(in Caller caller, in AdmissionTicket ticket, long cost, long durationMs)
     {
-        Clients.Charge(caller.Client, TimeSpan.FromSeconds((double)cost / CostPerSecond));
+        TimeSpan price = TimeSpan.FromMilliseconds(1000 + (2 * durationMs));
+        Clients.Charge(caller.Client, price * cost / CostPerSecond);
         ticket.End(hasSucceeded: false, RequestCost.SeatsOf(cost));
     }
 

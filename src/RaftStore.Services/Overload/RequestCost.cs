@@ -15,18 +15,16 @@ internal static class RequestCost
     /// The cost of a range, apart from its keys: the range is counted, and a short result is copied while the entry is
     /// applied. Even at the lowest concurrency limit, four small ranges can run at once.
     /// </summary>
-    private const int RangeSeats = 64;
+    public const int RangeSeats = 64;
 
     /// <summary>A node can delete about this many keys of a range in the time that it serves one put.</summary>
-    private const int CostPerSeat = 16;
+    public const int CostPerSeat = 16;
 
-    /// <summary>Estimates the cost before the command is proposed.</summary>
+    /// <summary>Estimates the cost of a command without a range, before it is proposed.</summary>
     /// <param name="bytes">The length of the encoded command.</param>
-    public static long Estimate<TCommand>(int bytes)
-        where TCommand : IKvCommand, allows ref struct =>
-        (typeof(TCommand) == typeof(DeleteRangeCommand) ? RangeSeats : 1) + (bytes / BytesPerSeat);
+    public static long Estimate(int bytes) => 1 + (bytes / BytesPerSeat);
 
-    /// <inheritdoc cref="Estimate{TCommand}"/>
+    /// <summary>Estimates the cost of a transaction, apart from the keys in its ranges.</summary>
     public static long Estimate(KvTransaction transaction, int bytes) =>
         Math.Max(1, transaction.Parts + ((long)transaction.Ranges * RangeSeats)) + (bytes / BytesPerSeat);
 

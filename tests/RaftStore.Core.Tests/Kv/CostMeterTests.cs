@@ -51,7 +51,7 @@ public sealed class CostMeterTests : IDisposable
         _store.ApplyNext(PutCommand.Encode(Key(9000), "new"u8));
         using KvStore restored = SnapshotBytes.Reload(_store);
         Assert.True(
-            restored.State.HasBacklog
+            restored.HasBacklog()
                 && restored.State.Versions.Index.Root.Versions < _store.State.Versions.Index.Root.Versions
         );
 

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Net;
+using System.Text.Json;
 using RaftStore.Etcd;
 using static RaftStore.TestKit.EtcdCaller;
 
@@ -66,20 +67,30 @@ public sealed class HalfCoreTests(ITestOutputHelper output)
         return client.RepeatAsync(int.MaxValue, atOnce: 4, _ => client.Api.CallAsync(EtcdMethods.Txn, costly));
     }
 
-    /// <summary>Takes a prefix back and forth between full and empty.</summary>
+    /// <summary>Takes a prefix back and forth between full and empty, with several reverts at once.</summary>
     private static async Task RevertAsync(HostileClient client, int node)
     {
         string prefix = $"{Attacks.Prefix}reverted/{node}/";
         await Record.ExceptionAsync(() => FillAsync(client.Api, prefix, lease: 0));
-        await client.RepeatAsync(int.MaxValue, atOnce: 1, async _ =>
+        long[] revisions = [0, 0];
+        await Record.ExceptionAsync(async () =>
         {
-            long full = (await client.Api.CallAsync(EtcdMethods.Range, new() { Key = Bytes(prefix) })).Header!.Revision;
+            revisions[0] = await RevisionAsync();
             DeleteRangeRequest all = new() { Key = Bytes(prefix), RangeEnd = Bytes(Operations.EndOf(prefix)) };
             await InsistAsync(client, () => client.Api.CallAsync(EtcdMethods.DeleteRange, all));
-            await InsistAsync(client, () =>
-                client.Api.JsonAsync(HttpMethod.Post, $"/v1/revert?prefix={prefix}", new { to = $"{full}" })
-            );
+            revisions[1] = await RevisionAsync();
         });
+        await client.RepeatAsync(int.MaxValue, atOnce: 4, async turn =>
+        {
+            object target = new { to = $"{revisions[turn % 2]}" };
+            JsonElement done = await client.Api.JsonAsync(HttpMethod.Post, $"/v1/revert?prefix={prefix}", target);
+
+            // The new revision has the same keys, and stays in the history for longer.
+            revisions[turn % 2] = done.Number("revision");
+        });
+
+        async Task<long> RevisionAsync() =>
+            (await client.Api.CallAsync(EtcdMethods.Range, new() { Key = Bytes(prefix) })).Header!.Revision;
     }
 
     private static Task RevokeAsync(HostileClient client, int node) =>

@@ -275,6 +275,20 @@ public sealed class LeaseTests
     }
 
     [Fact]
+    public void Lease_WithLongKeys_IsFullSoonerAndCostsTheirLength()
+    {
+        Apply(StoreWriting.Setting("requestCostMax", 30));
+        Grant(7, 1000);
+        string common = new('k', 635);
+
+        Assert.Equal(KvStatus.Done, Put(common + "a", LeaseBinding.Of(7)).Status);
+        Assert.Equal(KvStatus.Done, Put(common + "b", LeaseBinding.Of(7)).Status);
+        Assert.Equal(KvStatus.LeaseFull, Put("c", LeaseBinding.Of(7)).Status);
+        Assert.Equal(KvStatus.Done, Apply(new DeleteCommand(Bytes.Of(common + "a")).Encode().Span).Status);
+        Assert.Equal(20, Apply(new RevokeLeaseCommand(7).Encode().Span).Cost);
+    }
+
+    [Fact]
     public void Lease_AboveALoweredLimit_KeepsItsKeysWritableAndEnds()
     {
         Grant(7, 1000);

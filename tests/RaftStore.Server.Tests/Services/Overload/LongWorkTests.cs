@@ -5,6 +5,7 @@ using RaftStore.Cluster.Overload;
 using RaftStore.Etcd;
 using RaftStore.Simulation;
 using RaftStore.Simulation.Http;
+using RaftStore.Simulation.Machines;
 using static RaftStore.Server.Tests.Support.Budgets;
 using static RaftStore.TestKit.EtcdCaller;
 
@@ -154,6 +155,30 @@ public sealed class LongWorkTests
             RangeResponse written = await etcd.CallAsync(EtcdMethods.Range, new RangeRequest { Key = Bytes("y") });
             Assert.Equal(applied, written.Kvs![0].Version);
             Assert.All(cluster.Nodes[0].Host!.Fairness.Levels, level => Assert.Equal(0, level.Load.UsedSeats));
+        });
+
+    // Defect: eight large reverts through each node made another client's puts time out.
+    [Fact]
+    public void LongWrites_KnownToBeLarge_RunOneAtATimeAndPayForATimeout() =>
+        SimulatedCluster.Run(nodes: 3, async cluster =>
+        {
+            GrpcCaller etcd = cluster.Grpc(cluster.Nodes[0]);
+            await FillAsync(etcd);
+            ClientLoad load = await OwnLoadAsync(cluster);
+            foreach (SimulatedMachine node in cluster.Nodes)
+            {
+                cluster.Isolate(node);
+            }
+
+            Task both = Task.WhenAll(
+                etcd.CallAsync(EtcdMethods.Txn, Comparing(100)),
+                etcd.CallAsync(EtcdMethods.Txn, Comparing(100))
+            );
+            await cluster.DelayAsync(TimeSpan.FromSeconds(1));
+            Assert.Equal(1, load.Writes.Load.Waiting);
+
+            await Assert.ThrowsAsync<RpcException>(() => both);
+            Assert.True(load.HasDebt);
         });
 
     /// <summary>The load of the test's client on the first node.</summary>
