@@ -5,13 +5,16 @@ namespace RaftStore.Cluster.Overload;
 /// handler or an unsent response, but the web server may keep it longer. So the connections that opened most streams
 /// lately are closed. See ADR 50. Thread-safe.
 /// </summary>
-/// <remarks>New streams check the memory themselves, because a timer would come too late for a burst.</remarks>
+/// <remarks>New streams and connections start the checks, because a timer would come too late for a burst.</remarks>
 /// <param name="measure">Returns the process's resident memory, in bytes.</param>
 /// <param name="collectGarbage">Returns the memory of all garbage to the operating system.</param>
 internal sealed class MemoryGuard(MemoryBudget budget, Func<long> measure, Action collectGarbage)
 {
-    /// <summary>Measuring is slow, so it is repeated only after this many bytes have been allocated.</summary>
-    private const long CheckBytes = 2 << 20;
+    /// <summary>What a new stream may come to take, with long headers.</summary>
+    private const long StreamBytes = 128 << 10;
+
+    /// <summary>Recent streams below this size explain nothing, so their connections are never closed.</summary>
+    private const long HarmlessBytes = 2 << 20;
 
     /// <summary>The most memory beside the store and the pools that is plausible on a node of any size.</summary>
     private const long UnexplainedBytes = 512 << 20;
@@ -23,8 +26,10 @@ internal sealed class MemoryGuard(MemoryBudget budget, Func<long> measure, Actio
     private static readonly TimeSpan ClosingTime = TimeSpan.FromMilliseconds(50);
 
     private readonly Lock _gate = new();
-    private volatile Task _relief = Task.CompletedTask;
-    private long _checkedAtAllocatedBytes;
+    private Task _check = Task.CompletedTask;
+
+    /// <summary>How many streams may start before the memory is measured again.</summary>
+    private long _allowedStreams;
 
     /// <summary>The memory that was left when there was nothing more to close. Only growth beyond it counts.</summary>
     private long _keptBytes;
@@ -48,40 +53,43 @@ internal sealed class MemoryGuard(MemoryBudget budget, Func<long> measure, Actio
     }
 
     /// <summary>Lets new streams pass. Call this before the web server gets them.</summary>
-    /// <returns>Completes at once, unless memory is being freed. The connection may be evicted afterwards.</returns>
-    public async ValueTask AdmitAsync()
+    /// <returns>Completes at once, unless a check is due. The connection may be evicted afterwards.</returns>
+    public async ValueTask AdmitAsync(int streams)
     {
-        // Each waiter checks again, because those before it may have used up what was freed.
-        while (Check() is { IsCompleted: false } relief)
+        while (Interlocked.Add(ref _allowedStreams, -streams) + streams <= 0)
         {
-            await relief.WaitAsync(CancellationToken.None);
+            await StartOrJoinCheck();
         }
     }
 
-    /// <summary>Starts a relief if the process is short, and returns the latest one.</summary>
-    private Task Check()
+    private Task StartOrJoinCheck()
     {
-        if (GC.GetTotalAllocatedBytes() - _checkedAtAllocatedBytes < CheckBytes)
-        {
-            return _relief;
-        }
-
         lock (_gate)
         {
-            _checkedAtAllocatedBytes = GC.GetTotalAllocatedBytes();
-            long residentBytes = measure();
-            _keptBytes = Math.Min(_keptBytes, residentBytes);
-            long pooledBytes = budget.Resident.UsedBytes + budget.Transfers.UsedBytes;
-            long limitBytes = Math.Max(LimitBytes(budget.Shares, pooledBytes), _keptBytes + MarginBytes);
-            if (residentBytes > limitBytes && _relief.IsCompleted)
+            if (_check.IsCompleted)
             {
-                _relief = budget.Clients.Supervisor.RunAsync(Job.Connection, () =>
-                    RelieveAsync(limitBytes - MarginBytes)
-                );
+                _check = budget.Clients.Supervisor.RunAsync(Job.Connection, CheckAsync);
             }
 
-            return _relief;
+            return _check;
         }
+    }
+
+    /// <summary>Frees memory if the process is short, and allows as many streams as could fit.</summary>
+    private async Task CheckAsync()
+    {
+        // The streams that were admitted wait on the thread pool. Only once they have started do they show in memory.
+        await Task.Yield();
+        long residentBytes = measure();
+        _keptBytes = Math.Min(_keptBytes, residentBytes);
+        long pooledBytes = budget.Resident.UsedBytes + budget.Transfers.UsedBytes;
+        long limitBytes = Math.Max(LimitBytes(budget.Shares, pooledBytes), _keptBytes + MarginBytes);
+        if (residentBytes > limitBytes)
+        {
+            await RelieveAsync(limitBytes - MarginBytes);
+        }
+
+        _allowedStreams = Math.Max(limitBytes - residentBytes, MarginBytes) / StreamBytes;
     }
 
     /// <summary>
@@ -90,12 +98,10 @@ internal sealed class MemoryGuard(MemoryBudget budget, Func<long> measure, Actio
     /// </summary>
     private async Task RelieveAsync(long targetBytes)
     {
-        // Leave the caller's thread, which serves other connections too.
-        await Task.Yield();
         collectGarbage();
         Queue<(ConnectionMemory Connection, long Bytes)> busy = FindBusiest();
         long leftBytes = busy.Sum(one => one.Bytes);
-        long sparedBytes = Math.Max(leftBytes / 8, CheckBytes);
+        long sparedBytes = Math.Max(leftBytes / 8, HarmlessBytes);
         for (int round = 0; measure() > targetBytes; round++)
         {
             if (leftBytes <= sparedBytes && (budget.Transfers.EvictedBytes == 0 || round >= MaxRounds))

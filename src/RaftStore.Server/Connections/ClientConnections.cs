@@ -138,6 +138,12 @@ internal sealed class ClientConnections
         try
         {
             ClientPipeWriter.Attach(connection, OpenMemory(connection), _node.Clients);
+            if (_guard is not null)
+            {
+                // An HTTP/1.1 request with long headers is the last one of its connection.
+                await _guard.AdmitAsync(streams: 1);
+            }
+
             if (!HasTls)
             {
                 await Http2Detection.DetectAsync(connection, KeepAliveTimeout, Supervisor.Time);

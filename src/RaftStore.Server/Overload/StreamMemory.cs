@@ -85,7 +85,16 @@ internal readonly struct StreamMemory : IDisposable
     /// <summary>Call this after the last write to the response.</summary>
     public void Dispose()
     {
-        _context.Features.Get<MeteredMemoryPool>()?.HoldUntilSent(_context.Response.BodyWriter, _bytes);
+        if (_context.Features.Get<MeteredMemoryPool>() is { } buffers)
+        {
+            buffers.HoldUntilSent(_context.Response.BodyWriter, _bytes);
+        }
+        else if (_bytes > ConnectionMemory.StepBytes)
+        {
+            // The headers stay until the connection is closed, which may wait for the rest of the body.
+            _memory.AddBuffer(_bytes);
+        }
+
         _memory.AddWork(-_bytes);
     }
 }
