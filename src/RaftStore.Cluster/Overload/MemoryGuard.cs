@@ -5,7 +5,7 @@ namespace RaftStore.Cluster.Overload;
 /// handler or an unsent response, but the web server may keep it longer. So the connections that opened most streams
 /// lately are closed. See ADR 50. Thread-safe.
 /// </summary>
-/// <remarks>New streams and connections start the checks, because a timer would come too late for a burst.</remarks>
+/// <remarks>New streams start the checks, because a timer would come too late for a burst.</remarks>
 /// <param name="measure">Returns the process's resident memory, in bytes.</param>
 /// <param name="collectGarbage">Returns the memory of all garbage to the operating system.</param>
 internal sealed class MemoryGuard(MemoryBudget budget, Func<long> measure, Action collectGarbage)
@@ -53,12 +53,15 @@ internal sealed class MemoryGuard(MemoryBudget budget, Func<long> measure, Actio
     }
 
     /// <summary>Lets new streams pass. Call this before the web server gets them.</summary>
-    /// <returns>Completes at once, unless a check is due. The connection may be evicted afterwards.</returns>
-    public async ValueTask AdmitAsync(int streams)
+    /// <param name="streams">How many streams the web server is about to get.</param>
+    /// <param name="closed">Ends the wait, because a connection that still waits cannot free its memory.</param>
+    /// <returns>Completes at once, unless a check is due.</returns>
+    /// <exception cref="OperationCanceledException">The connection was closed while it waited.</exception>
+    public async ValueTask AdmitAsync(int streams, CancellationToken closed)
     {
         while (Interlocked.Add(ref _allowedStreams, -streams) + streams <= 0)
         {
-            await StartOrJoinCheck();
+            await StartOrJoinCheck().WaitAsync(closed);
         }
     }
 

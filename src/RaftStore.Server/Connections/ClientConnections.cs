@@ -138,12 +138,6 @@ internal sealed class ClientConnections
         try
         {
             ClientPipeWriter.Attach(connection, OpenMemory(connection), _node.Clients);
-            if (_guard is not null)
-            {
-                // An HTTP/1.1 request with long headers is the last one of its connection.
-                await _guard.AdmitAsync(streams: 1);
-            }
-
             if (!HasTls)
             {
                 await Http2Detection.DetectAsync(connection, KeepAliveTimeout, Supervisor.Time);
@@ -198,6 +192,11 @@ internal sealed class ClientConnections
         if (!Http2Detection.IsHttp2(connection))
         {
             AbortWhenClientLeaves(connection);
+            if (_guard is not null)
+            {
+                connection.Transport = new Http1GuardedReader(connection, connection.Transport, _guard);
+            }
+
             return next(connection);
         }
 

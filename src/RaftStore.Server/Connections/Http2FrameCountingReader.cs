@@ -135,7 +135,7 @@ internal sealed class Http2FrameCountingReader(
         _memory.NoteStreams(budget.NewStreams * IdleStreamBytes);
         if (guard is not null)
         {
-            await guard.AdmitAsync(budget.NewStreams);
+            await guard.AdmitAsync(budget.NewStreams, connection.ConnectionClosed);
         }
     }
 

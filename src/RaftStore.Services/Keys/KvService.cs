@@ -425,6 +425,20 @@ internal sealed class KvService(
         long startedMs = host.Clock.NowMs;
         try
         {
+            if (seats >= FairQueuing.LargeWriteSeats)
+            {
+                // Let the large writes through other nodes finish first, or small writes would wait for all of them.
+                RefusalReason unsure = await Replica.ConfirmReadAsync(
+                    DeadlineOf(call),
+                    waitsForLeader: call.WaitsForLeader
+                );
+                if (unsure != RefusalReason.None)
+                {
+                    cost = 0;
+                    return RefuseWrite(unsure);
+                }
+            }
+
             ChangeOutcome outcome = await ProposeAsync(
                 call,
                 unguarded,

@@ -19,6 +19,9 @@ namespace RaftStore.Services.Overload;
 /// </remarks>
 internal sealed partial class FairQueuing(ReplicaHost host, ServerSettings settings, ILoggerFactory loggers)
 {
+    /// <summary>A long write with this estimate is large: it takes all of its client's seats.</summary>
+    public const long LargeWriteSeats = 8192;
+
     /// <summary>
     /// The lowest concurrency limit, in seats (a small request takes one seat). This limit admits enough small requests
     /// to fill one group commit, which takes a few milliseconds to apply.
@@ -30,9 +33,6 @@ internal sealed partial class FairQueuing(ReplicaHost host, ServerSettings setti
     /// small requests per second at a commit latency of 200 ms.
     /// </summary>
     private const long MaxSeats = 32 << 10;
-
-    /// <summary>A long write takes one more of its client's seats for this many of the shared ones.</summary>
-    private const long SeatsPerLongSeat = 1024;
 
     /// <summary>How much delay the requests in flight may add to a newcomer's, under overload.</summary>
     private static readonly TimeSpan TargetDelay = TimeSpan.FromMilliseconds(20);
@@ -108,11 +108,13 @@ internal sealed partial class FairQueuing(ReplicaHost host, ServerSettings setti
     /// Every node repeats such a write's work, while the node that receives it has almost no other work with it. At
     /// that node's own pace, a node that also serves clients would fall ever further behind.
     /// </remarks>
-    /// <param name="seats">
-    /// The estimate for <see cref="Admit"/>. A write that is known to cost 115,000 or more runs alone.
-    /// </param>
+    /// <param name="seats">The estimate for <see cref="Admit"/>.</param>
     public AdmissionTicket AdmitLongWrite(in ServiceCallContext call, long seats) =>
-        Enter(Clients.OfWorking(call.Caller.Client).Writes, call, cost: 1 + (seats / SeatsPerLongSeat));
+        Enter(
+            Clients.OfWorking(call.Caller.Client).Writes,
+            call,
+            cost: 1 + (seats * ClientLoad.WriteSeats / LargeWriteSeats)
+        );
 
     /// <summary>Ends a ticket of <see cref="AdmitLongWrite"/>, and adds the write to its client's debt.</summary>
     /// <param name="cost">The write's <see cref="KvResult.Cost"/>.</param>

@@ -88,7 +88,7 @@ public sealed class MemoryGuardTests
         for (int i = 0; i < 10; i++)
         {
             await OpenStreamsAsync(modest, 1);
-            await _guard.AdmitAsync(streams: 1000);
+            await _guard.AdmitAsync(streams: 1000, CancellationToken.None);
         }
 
         Assert.Equal((false, 1), (modest.IsEvicted, _collections));
@@ -127,7 +127,7 @@ public sealed class MemoryGuardTests
     {
         long bytes = streams * StreamBytes;
         connection.NoteStreams(bytes);
-        await _guard.AdmitAsync(streams);
+        await _guard.AdmitAsync(streams, CancellationToken.None);
         _heldBytes[connection] += connection.IsEvicted ? 0 : bytes;
     }
 

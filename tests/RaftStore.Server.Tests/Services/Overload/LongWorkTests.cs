@@ -5,7 +5,6 @@ using RaftStore.Cluster.Overload;
 using RaftStore.Etcd;
 using RaftStore.Simulation;
 using RaftStore.Simulation.Http;
-using RaftStore.Simulation.Machines;
 using static RaftStore.Server.Tests.Support.Budgets;
 using static RaftStore.TestKit.EtcdCaller;
 
@@ -159,16 +158,12 @@ public sealed class LongWorkTests
 
     // Defect: eight large reverts through each node made another client's puts time out.
     [Fact]
-    public void LongWrites_KnownToBeLarge_RunOneAtATimeAndPayForATimeout() =>
-        SimulatedCluster.Run(nodes: 3, async cluster =>
+    public void LongWrites_KnownToBeLarge_RunOneAtATime() => SimulatedCluster.Run(nodes: 3, async cluster =>
         {
             GrpcCaller etcd = cluster.Grpc(cluster.Nodes[0]);
             await FillAsync(etcd);
             ClientLoad load = await OwnLoadAsync(cluster);
-            foreach (SimulatedMachine node in cluster.Nodes)
-            {
-                cluster.Isolate(node);
-            }
+            cluster.Isolate(cluster.Nodes[0]);
 
             Task both = Task.WhenAll(
                 etcd.CallAsync(EtcdMethods.Txn, Comparing(100)),
@@ -178,6 +173,19 @@ public sealed class LongWorkTests
             Assert.Equal(1, load.Writes.Load.Waiting);
 
             await Assert.ThrowsAsync<RpcException>(() => both);
+        });
+
+    // Defect: a write that timed out was free, though it was applied later.
+    [Fact]
+    public void LongWrite_ThatTimesOut_PaysItsEstimate() => SimulatedCluster.Run(nodes: 3, async cluster =>
+        {
+            GrpcCaller etcd = cluster.Grpc(cluster.Nodes[0]);
+            await FillAsync(etcd);
+            ClientLoad load = await OwnLoadAsync(cluster);
+            cluster.Isolate(cluster.Nodes[0]);
+
+            await Assert.ThrowsAsync<RpcException>(() => etcd.CallAsync(EtcdMethods.Txn, Comparing(50)));
+
             Assert.True(load.HasDebt);
         });
 

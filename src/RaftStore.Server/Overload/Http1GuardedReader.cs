@@ -1,0 +1,56 @@
+using System.Runtime.CompilerServices;
+using Microsoft.AspNetCore.Connections;
+using RaftStore.Cluster.Overload;
+
+namespace RaftStore.Server.Overload;
+
+/// <summary>Lets the long reads of an HTTP/1.1 connection pass the <see cref="MemoryGuard"/>.</summary>
+/// <remarks>
+/// This wrapper is for the case of long targets and headers on all connections at once. Kestrel turns them into
+/// strings of several times their size before any handler can refuse them.
+/// </remarks>
+internal sealed class Http1GuardedReader(ConnectionContext connection, IDuplexPipe transport, MemoryGuard guard)
+    : PipeReader,
+        IDuplexPipe
+{
+    /// <summary>This many received bytes count as one stream.</summary>
+    private const int BytesPerStream = 16 << 10;
+
+    /// <inheritdoc/>
+    public PipeReader Input => this;
+
+    /// <inheritdoc/>
+    public PipeWriter Output => transport.Output;
+
+    /// <inheritdoc/>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    public override async ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
+    {
+        ReadResult read = await transport.Input.ReadAsync(cancellationToken);
+        if (read.Buffer.Length >= BytesPerStream)
+        {
+            await guard.AdmitAsync((int)(read.Buffer.Length / BytesPerStream), connection.ConnectionClosed);
+        }
+
+        return read;
+    }
+
+    /// <inheritdoc/>
+    public override bool TryRead(out ReadResult result) => transport.Input.TryRead(out result);
+
+    /// <inheritdoc/>
+    public override void AdvanceTo(SequencePosition consumed) => AdvanceTo(consumed, consumed);
+
+    /// <inheritdoc/>
+    public override void AdvanceTo(SequencePosition consumed, SequencePosition examined) =>
+        transport.Input.AdvanceTo(consumed, examined);
+
+    /// <inheritdoc/>
+    public override void CancelPendingRead() => transport.Input.CancelPendingRead();
+
+    /// <inheritdoc/>
+    public override void Complete(Exception? exception = null) => transport.Input.Complete(exception);
+
+    /// <inheritdoc/>
+    public override ValueTask CompleteAsync(Exception? exception = null) => transport.Input.CompleteAsync(exception);
+}
