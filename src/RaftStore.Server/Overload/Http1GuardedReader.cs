@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Http.Features;
 using RaftStore.Cluster.Overload;
 
 namespace RaftStore.Server.Overload;
@@ -29,6 +30,8 @@ internal sealed class Http1GuardedReader(ConnectionContext connection, IDuplexPi
         ReadResult read = await transport.Input.ReadAsync(cancellationToken);
         if (read.Buffer.Length >= BytesPerStream)
         {
+            // Headers that never end reach no handler, so only this tells the guard whom to close.
+            connection.Features.GetRequiredFeature<ConnectionMemory>().NoteStreams(read.Buffer.Length);
             await guard.AdmitAsync((int)(read.Buffer.Length / BytesPerStream), connection.ConnectionClosed);
         }
 
