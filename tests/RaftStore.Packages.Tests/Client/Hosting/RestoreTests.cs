@@ -35,11 +35,16 @@ public sealed class RestoreTests
         await store.PutAsync("mode", "old");
         RaftStoreTestSnapshot backup = await cluster.SaveSnapshotAsync();
 
-        await store.PutAsync("mode", "lost");
+        long lost = (await store.PutAsync("mode", "lost")).Revision;
         await using ILeaseHandle lease = await store.Leases.HoldAsync(TimeSpan.FromHours(1));
         await using IAsyncEnumerator<StoreView> views = store.FollowAsync("mode").GetAsyncEnumerator();
-        await using IAsyncEnumerator<WatchUpdate> watch = store.WatchAsync("mode").GetAsyncEnumerator();
+        await using IAsyncEnumerator<WatchUpdate> watch = store
+            .WatchAsync("mode", new WatchOptions { FromRevision = lost })
+            .GetAsyncEnumerator();
         Assert.True(await views.MoveNextAsync());
+
+        // A watch that begins only after the restore would have missed nothing.
+        Assert.True(await watch.MoveNextAsync());
         Task<bool> change = watch.MoveNextAsync().AsTask();
 
         await cluster.RestoreAsync(backup);

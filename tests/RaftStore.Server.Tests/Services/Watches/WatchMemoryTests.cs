@@ -48,8 +48,7 @@ public sealed class WatchMemoryTests : IAsyncLifetime
     {
         (WatchStream large, WatchStream small) = (await WatchAsync(Only("large")), await WatchAsync(Only("small")));
         Action restore = LeaveRoomOnlyForThePut();
-        await _etcd.PutAsync("large", LongValue);
-        await _etcd.PutAsync("small", "v");
+        await PutLargeAndSmallAsync();
 
         Assert.Single(await ReadAsync(small));
         Assert.Empty(await PollAsync(large));
@@ -69,8 +68,7 @@ public sealed class WatchMemoryTests : IAsyncLifetime
         long bytes = WatchBytes;
         await CreateAsync(stream, "large");
         Action restore = LeaveRoomOnlyForThePut();
-        await _etcd.PutAsync("large", LongValue);
-        await _etcd.PutAsync("small", "v");
+        await PutLargeAndSmallAsync();
         Assert.Equal(1, (await stream.NextAsync()).WatchId);
 
         await stream.RequestStream.WriteAsync(new WatchRequest { CancelRequest = new() { WatchId = 2 } });
@@ -188,6 +186,16 @@ public sealed class WatchMemoryTests : IAsyncLifetime
         Action restore = Budget.Transfers.Exhaust();
         Budget.Transfers.Resize(LongValue.Length * 7 / 4, limitBytes: long.MaxValue, Budget.Transfers.MaxPermitBytes);
         return restore;
+    }
+
+    private async Task PutLargeAndSmallAsync()
+    {
+        // Over HTTP/2, the bytes that arrive before the handler has started would take room too.
+        (await _server.Client.PutAsync("/v1/kv/large", new StringContent(LongValue))).EnsureSuccessStatusCode();
+
+        // A request releases its memory only after its response, and the pool has no room for two.
+        await Eventually.HoldsAsync("the put has ended", () => Budget.Transfers.UsedBytes == 0);
+        await _etcd.PutAsync("small", "v");
     }
 
     private static WatchQuery Only(string key) => new(KvRange.Only(Bytes(key)));
