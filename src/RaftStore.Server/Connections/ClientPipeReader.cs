@@ -9,7 +9,7 @@ namespace RaftStore.Server.Connections;
 /// may read the next request on the node's event loop. If a client sends without pause, reading eventually moves to the
 /// thread pool, so that the client cannot block a shared thread.
 /// </summary>
-internal sealed class ClientPipeReader(PipeReader input, ActiveClientCounter clients) : PipeReader
+internal sealed class ClientPipeReader(PipeReader input, ActiveClientCounter clients) : DelegatingPipeReader(input)
 {
     /// <summary>
     /// How many reads may run inline before reading moves to the thread pool. An ordinary request needs only one or two
@@ -31,7 +31,7 @@ internal sealed class ClientPipeReader(PipeReader input, ActiveClientCounter cli
     public override ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
     {
         clients.Note(ref _noted);
-        ValueTask<ReadResult> reading = input.ReadAsync(cancellationToken);
+        ValueTask<ReadResult> reading = Inner.ReadAsync(cancellationToken);
         if (Handshake is { } handshake)
         {
             return ReadInTurnAsync(reading, handshake);
@@ -43,25 +43,6 @@ internal sealed class ClientPipeReader(PipeReader input, ActiveClientCounter cli
         bool mustYield = _reads % ReadsAtOnce == 0 || (reading.IsCompleted && NodeRuntime.IsEventLoopThread);
         return mustYield ? ReadOnThreadPoolAsync(reading) : reading;
     }
-
-    /// <inheritdoc/>
-    public override bool TryRead(out ReadResult result) => input.TryRead(out result);
-
-    /// <inheritdoc/>
-    public override void AdvanceTo(SequencePosition consumed) => AdvanceTo(consumed, consumed);
-
-    /// <inheritdoc/>
-    public override void AdvanceTo(SequencePosition consumed, SequencePosition examined) =>
-        input.AdvanceTo(consumed, examined);
-
-    /// <inheritdoc/>
-    public override void CancelPendingRead() => input.CancelPendingRead();
-
-    /// <inheritdoc/>
-    public override void Complete(Exception? exception = null) => input.Complete(exception);
-
-    /// <inheritdoc/>
-    public override ValueTask CompleteAsync(Exception? exception = null) => input.CompleteAsync(exception);
 
     private static async ValueTask<ReadResult> ReadInTurnAsync(
         ValueTask<ReadResult> reading,

@@ -20,7 +20,7 @@ internal sealed class Http2FrameCountingReader(
     Http2FrameRateLimiter budget,
     MemoryGuard? guard,
     ILogger log
-) : PipeReader, IDuplexPipe
+) : DelegatingPipeReader(transport.Input), IDuplexPipe
 {
     /// <summary>The longest pause of reading. It also stops the window updates that would free memory.</summary>
     private const int PauseMs = 1000;
@@ -67,7 +67,7 @@ internal sealed class Http2FrameCountingReader(
             await CloseIfFloodAsync(cancellationToken);
         }
 
-        ReadResult read = await transport.Input.ReadAsync(cancellationToken);
+        ReadResult read = await Inner.ReadAsync(cancellationToken);
         if (_countedBytes == 0)
         {
             _countedBytes = budget.Take(read.Buffer, _output.SentBytes, Environment.TickCount64);
@@ -93,24 +93,12 @@ internal sealed class Http2FrameCountingReader(
     }
 
     /// <inheritdoc/>
-    public override void AdvanceTo(SequencePosition consumed) => AdvanceTo(consumed, consumed);
-
-    /// <inheritdoc/>
     public override void AdvanceTo(SequencePosition consumed, SequencePosition examined)
     {
         _countedBytes -= _read.Slice(0, consumed).Length;
         _read = default;
-        transport.Input.AdvanceTo(consumed, examined);
+        Inner.AdvanceTo(consumed, examined);
     }
-
-    /// <inheritdoc/>
-    public override void CancelPendingRead() => transport.Input.CancelPendingRead();
-
-    /// <inheritdoc/>
-    public override void Complete(Exception? exception = null) => transport.Input.Complete(exception);
-
-    /// <inheritdoc/>
-    public override ValueTask CompleteAsync(Exception? exception = null) => transport.Input.CompleteAsync(exception);
 
     /// <summary>
     /// Kestrel allocates a stream before a handler can refuse it. So new streams wait here if they must.

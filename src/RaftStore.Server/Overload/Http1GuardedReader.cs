@@ -2,6 +2,7 @@ using System.Runtime.CompilerServices;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http.Features;
 using RaftStore.Cluster.Overload;
+using RaftStore.Server.Connections;
 
 namespace RaftStore.Server.Overload;
 
@@ -11,7 +12,7 @@ namespace RaftStore.Server.Overload;
 /// strings of several times their size before any handler can refuse them.
 /// </remarks>
 internal sealed class Http1GuardedReader(ConnectionContext connection, IDuplexPipe transport, MemoryGuard guard)
-    : PipeReader,
+    : DelegatingPipeReader(transport.Input),
         IDuplexPipe
 {
     /// <summary>This many received bytes count as one stream.</summary>
@@ -27,7 +28,7 @@ internal sealed class Http1GuardedReader(ConnectionContext connection, IDuplexPi
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public override async ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
     {
-        ReadResult read = await transport.Input.ReadAsync(cancellationToken);
+        ReadResult read = await Inner.ReadAsync(cancellationToken);
         if (read.Buffer.Length >= BytesPerStream)
         {
             // Headers that never end reach no handler, so only this tells the guard whom to close.
@@ -37,23 +38,4 @@ internal sealed class Http1GuardedReader(ConnectionContext connection, IDuplexPi
 
         return read;
     }
-
-    /// <inheritdoc/>
-    public override bool TryRead(out ReadResult result) => transport.Input.TryRead(out result);
-
-    /// <inheritdoc/>
-    public override void AdvanceTo(SequencePosition consumed) => AdvanceTo(consumed, consumed);
-
-    /// <inheritdoc/>
-    public override void AdvanceTo(SequencePosition consumed, SequencePosition examined) =>
-        transport.Input.AdvanceTo(consumed, examined);
-
-    /// <inheritdoc/>
-    public override void CancelPendingRead() => transport.Input.CancelPendingRead();
-
-    /// <inheritdoc/>
-    public override void Complete(Exception? exception = null) => transport.Input.Complete(exception);
-
-    /// <inheritdoc/>
-    public override ValueTask CompleteAsync(Exception? exception = null) => transport.Input.CompleteAsync(exception);
 }

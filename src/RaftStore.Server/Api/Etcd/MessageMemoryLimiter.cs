@@ -5,6 +5,7 @@ using Grpc.Core;
 using Microsoft.AspNetCore.Http.Features;
 using RaftStore.Cluster.Overload;
 using RaftStore.Etcd;
+using RaftStore.Server.Connections;
 using RaftStore.Server.Overload;
 using RaftStore.Server.Requests;
 
@@ -251,7 +252,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
         HttpContext context,
         PipeReader body,
         CancellationTokenSource? publicDeadline
-    ) : PipeReader, IRequestBodyPipeFeature, IDisposable
+    ) : DelegatingPipeReader(body), IRequestBodyPipeFeature, IDisposable
     {
         [SuppressMessage("Usage", "CA2213", Justification = "The request disposes of it, after its response.")]
         private RequestMemory? _memory;
@@ -285,7 +286,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
                 using CancellationTokenSource? either = end.CanBeCanceled
                     ? CancellationTokenSource.CreateLinkedTokenSource(end, cancellationToken)
                     : null;
-                read = await body.ReadAsync(either?.Token ?? cancellationToken);
+                read = await Inner.ReadAsync(either?.Token ?? cancellationToken);
             }
             catch (OperationCanceledException) when (_memory?.Stall is { } stall)
             {
@@ -321,12 +322,10 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
 
         public override bool TryRead(out ReadResult result)
         {
-            bool isThere = body.TryRead(out result);
+            bool isThere = Inner.TryRead(out result);
             Hold(result.Buffer.Length);
             return isThere;
         }
-
-        public override void AdvanceTo(SequencePosition consumed) => AdvanceTo(consumed, consumed);
 
         public override void AdvanceTo(SequencePosition consumed, SequencePosition examined)
         {
@@ -334,13 +333,9 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
             _isInMessage = !consumed.Equals(examined);
             if (!_isAborted)
             {
-                body.AdvanceTo(consumed, examined);
+                Inner.AdvanceTo(consumed, examined);
             }
         }
-
-        public override void CancelPendingRead() => body.CancelPendingRead();
-
-        public override void Complete(Exception? exception = null) => body.Complete(exception);
 
         public void Dispose() => publicDeadline?.Dispose();
 
