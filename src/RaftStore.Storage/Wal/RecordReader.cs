@@ -77,11 +77,17 @@ internal static class RecordReader
         }
 
         // The length has now been validated, so it is safe to allocate.
+        ReadOnlySpan<byte> body = reader.PeekAll(position.OffsetBytes + RecordHeader.Bytes, (int)header.BodyBytes);
+        if (body.Length < header.BodyBytes)
+        {
+            return RecordScanResult.DamagedBody;
+        }
+
         return header.Kind switch
         {
-            RecordKind.Batch => ReadBatch(reader, header, crc, wantedAfter, out record),
-            RecordKind.EncryptedBatch => ReadEncryptedBatch(reader, header, crc, wantedAfter, out record),
-            _ => ReadEntryId(reader, header, crc, out record),
+            RecordKind.Batch => ReadBatch(body, header, crc, wantedAfter, out record),
+            RecordKind.EncryptedBatch => ReadEncryptedBatch(reader, body, header, crc, wantedAfter, out record),
+            _ => ReadEntryId(body, header, crc, out record),
         };
     }
 
@@ -94,6 +100,7 @@ internal static class RecordReader
     /// </summary>
     private static RecordScanResult ReadEncryptedBatch(
         SegmentReader reader,
+        ReadOnlySpan<byte> body,
         RecordHeader header,
         uint crc,
         long wantedAfter,
@@ -101,11 +108,7 @@ internal static class RecordReader
     )
     {
         record = default;
-        ReadOnlySpan<byte> body = reader.PeekAll(
-            header.Position.OffsetBytes + RecordHeader.Bytes,
-            (int)header.BodyBytes
-        );
-        if (body.Length < header.BodyBytes || Crc32C.Compute(body) != header.BodyCrc)
+        if (Crc32C.Compute(body) != header.BodyCrc)
         {
             return RecordScanResult.DamagedBody;
         }
@@ -127,7 +130,7 @@ internal static class RecordReader
     }
 
     private static RecordScanResult ReadBatch(
-        SegmentReader reader,
+        ReadOnlySpan<byte> body,
         RecordHeader header,
         uint crc,
         long wantedAfter,
@@ -135,13 +138,9 @@ internal static class RecordReader
     )
     {
         record = default;
-        ReadOnlySpan<byte> body = reader.PeekAll(
-            header.Position.OffsetBytes + RecordHeader.Bytes,
-            (int)header.BodyBytes
-        );
 
         // A batch begins with its own CRC, which the header repeats.
-        if (body.Length < header.BodyBytes || BinaryPrimitives.ReadUInt32LittleEndian(body) != header.BodyCrc)
+        if (BinaryPrimitives.ReadUInt32LittleEndian(body) != header.BodyCrc)
         {
             return RecordScanResult.DamagedBody;
         }
@@ -159,18 +158,14 @@ internal static class RecordReader
     }
 
     private static RecordScanResult ReadEntryId(
-        SegmentReader reader,
+        ReadOnlySpan<byte> body,
         RecordHeader header,
         uint crc,
         out ScannedRecord record
     )
     {
         record = default;
-        ReadOnlySpan<byte> body = reader.Peek(
-            header.Position.OffsetBytes + RecordHeader.Bytes,
-            RecordHeader.EntryIdBytes
-        );
-        if (body.Length < RecordHeader.EntryIdBytes || Crc32C.Compute(body) != header.BodyCrc)
+        if (Crc32C.Compute(body) != header.BodyCrc)
         {
             return RecordScanResult.DamagedBody;
         }
