@@ -53,15 +53,19 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
 
     /// <summary>Handles <c>GET /v1/revision</c>.</summary>
     private ValueTask<Problem?> FindAsync(HttpContext context, ApiRequest request) =>
-        ReadAsync(context, request, KeyQuery.Find.Check(request.Target), read =>
-            new(Respond(context, history.Find(read, AtMoment.Of(request.Target)), read.View!.Revision))
+        store.InspectAsync(
+            context,
+            request,
+            KeyQuery.Find.Check(request.Target),
+            read => new(Respond(context, history.Find(read, AtMoment.Of(request.Target)), read.View!.Revision)),
+            ignoresAt: true
         );
 
     /// <summary>Handles <c>GET /v1/changes</c>.</summary>
     private ValueTask<Problem?> ListAsync(HttpContext context, ApiRequest request)
     {
         RequestTarget target = request.Target;
-        return ReadAsync(context, request, KeyQuery.Log.Check(target), async read =>
+        return store.InspectAsync(context, request, KeyQuery.Log.Check(target), async read =>
         {
             ChangeLogQuery query = new(
                 KeyQuery.RangeOf(target),
@@ -83,7 +87,7 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
         Problem? malformed = KeyQuery.Diff.Check(target)
             ?? Require(target, From)
             ?? ParseCursor(Cursor.Of(target), out cursor);
-        return ReadAsync(context, request, malformed, async read =>
+        return store.InspectAsync(context, request, malformed, async read =>
         {
             DiffQuery query = new(
                 KeyQuery.RangeOf(target),
@@ -114,7 +118,7 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
 
     /// <summary>Handles <c>GET /v1/deletion</c>.</summary>
     private ValueTask<Problem?> PreviewDeletionAsync(HttpContext context, ApiRequest request) =>
-        ReadAsync(context, request, KeyQuery.DeleteRange.Check(request.Target), async read =>
+        store.InspectAsync(context, request, KeyQuery.DeleteRange.Check(request.Target), async read =>
         {
             DeletionResponse preview = await history.PreviewDeletionAsync(
                 context.ScanCall(),
@@ -210,33 +214,6 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
 
     private Problem? Respond<T>(HttpContext context, (T? Body, Problem? Problem) outcome, long? revision)
         where T : class => outcome.Problem ?? common.WriteJson(context.Response, outcome.Body!, revision);
-
-    /// <summary>Responds from a reader that checks the caller's permissions, unless the query is malformed.</summary>
-    /// <remarks>The reader is at the latest revision. Each handler looks up the moments in its query itself.</remarks>
-    private async ValueTask<Problem?> ReadAsync(
-        HttpContext context,
-        ApiRequest request,
-        Problem? malformed,
-        Func<ReadOutcome, ValueTask<Problem?>> respond
-    )
-    {
-        if (malformed is not null)
-        {
-            return malformed;
-        }
-
-        using ReadOutcome read = await store.ScanAsync(
-            request.Call,
-            KeyQuery.ConstraintsOf(request.Target) with
-            {
-                At = null,
-                IsInspection = true,
-            }
-        );
-        return KvReadHandler.SetStaleness(context.Response, read)
-            ?? await context.HoldResponseAsync(ResponseMemory.ChunkBytes)
-            ?? await respond(read);
-    }
 
     /// <summary>Writes a <see cref="DiffResponse"/>, with one value in memory at a time.</summary>
     private async ValueTask WriteDiffAsync(

@@ -69,7 +69,7 @@ internal sealed class InspectionEndpoints(
 
     /// <summary>Handles <c>GET /v1/prefixes</c>.</summary>
     private ValueTask<Problem?> PrefixesAsync(HttpContext context, ApiRequest request) =>
-        ReadAndRespondAsync(context, request, ForPrefixes, async (prefix, read) =>
+        store.InspectAsync(context, request, ForPrefixes.Check(request.Target), async read =>
         {
             // The cursor is the first key of the page, in base64url. A missing cursor decodes to the empty key.
             string? cursor = Parameters.Cursor.Of(request.Target);
@@ -89,7 +89,7 @@ internal sealed class InspectionEndpoints(
             (List<PrefixNode> entries, byte[]? next) = await KeyTreeService.ListAsync(
                 reader,
                 revision,
-                prefix,
+                PrefixOf(request),
                 Base64Url.DecodeFromChars(cursor),
                 LimitOf(request),
                 context.NextTimeSlice
@@ -107,9 +107,9 @@ internal sealed class InspectionEndpoints(
 
     /// <summary>Handles <c>GET /v1/prefixes/largest</c>.</summary>
     private ValueTask<Problem?> LargestAsync(HttpContext context, ApiRequest request) =>
-        ReadAndRespondAsync(context, request, ForLargest, async (prefix, read) =>
+        store.InspectAsync(context, request, ForLargest.Check(request.Target), async read =>
         {
-            PrefixUsage usage = await prefixes.MeasureAsync(read.Reader!, prefix, context.RequestAborted);
+            PrefixUsage usage = await prefixes.MeasureAsync(read.Reader!, PrefixOf(request), context.RequestAborted);
             return common.WriteJson(
                 context.Response,
                 new PrefixSizes(usage.Revision, usage.Keys, usage.Bytes, [.. usage.Largest.Select(Describe)])
@@ -118,10 +118,10 @@ internal sealed class InspectionEndpoints(
 
     /// <summary>Handles <c>GET /v1/locks</c>.</summary>
     private ValueTask<Problem?> LocksAsync(HttpContext context, ApiRequest request) =>
-        ReadAndRespondAsync(context, request, ForLocks, async (prefix, read) =>
+        store.InspectAsync(context, request, ForLocks.Check(request.Target), async read =>
         {
             KvView view = read.Reader!.View;
-            List<HeldLock> locks = HeldLocks.List(read.Reader, prefix, LimitOf(request), out bool more);
+            List<HeldLock> locks = HeldLocks.List(read.Reader, PrefixOf(request), LimitOf(request), out bool more);
             LockQueueInfo[] queues = await Task.WhenAll(
                 locks.Select(held => DescribeLockAsync(request.Call, held, view))
             );
@@ -178,6 +178,8 @@ internal sealed class InspectionEndpoints(
             )
         );
 
+    private static byte[] PrefixOf(ApiRequest request) => Parameters.Prefix.Of(request.Target) ?? [];
+
     private static int LimitOf(ApiRequest request) => (int?)Parameters.Limit.Of(request.Target) ?? DefaultLimit;
 
     private static PrefixEntry Describe(PrefixNode entry) => new(entry.Key, entry.IsPrefix, entry.Keys, entry.Bytes);
@@ -213,35 +215,5 @@ internal sealed class InspectionEndpoints(
             HistoryService.NameOf(account.Kind),
             since
         );
-    }
-
-    /// <summary>
-    /// Checks the query, opens a reader that enforces the caller's permissions, and reserves memory for the response.
-    /// If all of that succeeds, calls <paramref name="respond"/> with the query's prefix and the read.
-    /// </summary>
-    private async ValueTask<Problem?> ReadAndRespondAsync(
-        HttpContext context,
-        ApiRequest request,
-        KeyQuery query,
-        Func<byte[], ReadOutcome, ValueTask<Problem?>> respond
-    )
-    {
-        if (query.Check(request.Target) is { } malformed)
-        {
-            return malformed;
-        }
-
-        using ReadOutcome read = await store.ScanAsync(
-            request.Call,
-            KeyQuery.ConstraintsOf(request.Target) with
-            {
-                IsInspection = true,
-            }
-        );
-
-        // SetStaleness also returns the error of a failed read. Each step runs only if those before it had no error.
-        return KvReadHandler.SetStaleness(context.Response, read)
-            ?? await context.HoldResponseAsync(ResponseMemory.ChunkBytes)
-            ?? await respond(Parameters.Prefix.Of(request.Target) ?? [], read);
     }
 }

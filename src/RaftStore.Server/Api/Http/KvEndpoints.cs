@@ -36,17 +36,17 @@ internal sealed class KvEndpoints(KvService store, CommonHeaders common)
         key.MapDelete("/v1/kv/{**key}", DeleteAsync).Describe<DeleteResponse>("Delete a key", InPath(KeyQuery.Delete));
 
         routes
-            .MapGetAndHead("/v1/kv", GetByQueryAsync)
+            .MapGetAndHead("/v1/kv", GetAsync)
             .Describe<ListResponse>(
                 "List a range, or read the key in the query",
                 [.. KeyQuery.List.Rows.Union(KeyQuery.Get.Rows)]
             );
         routes
-            .MapPut("/v1/kv", PutByQueryAsync)
+            .MapPut("/v1/kv", PutAsync)
             .WithBodyLimit(store.CheckValueAsync)
             .Describe<Stream, PutKeyResponse>("Write the key in the query", KeyQuery.Put.Rows);
         routes
-            .MapDelete("/v1/kv", DeleteByQueryAsync)
+            .MapDelete("/v1/kv", DeleteAsync)
             .Describe<DeleteResponse>(
                 "Delete a range, or the key in the query",
                 [.. KeyQuery.DeleteRange.Rows, .. KeyQuery.Delete.Rows]
@@ -55,34 +55,8 @@ internal sealed class KvEndpoints(KvService store, CommonHeaders common)
         static Parameter[] InPath(KeyQuery query) => [.. query.Rows.Where(row => row != Parameters.Key)];
     }
 
-    /// <summary>Handles <c>GET /v1/kv/KEY</c>.</summary>
+    /// <summary>Handles <c>GET /v1/kv/KEY</c>, and <c>/v1/kv</c>, whose query selects a range or one key.</summary>
     private ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request)
-    {
-        Problem? refused = KvRequest.Parse(request.Target, out ReadOnlyMemory<byte> key)
-            ?? KeyQuery.Get.CheckApplies(request.Target)
-            ?? CheckNoBody(context);
-        return refused is null ? _reads.GetAsync(context, new KvRequest(request, key)) : new(refused);
-    }
-
-    /// <summary>Handles <c>PUT /v1/kv/KEY</c>.</summary>
-    private ValueTask<Problem?> PutAsync(HttpContext context, ApiRequest request)
-    {
-        Problem? refused = KvRequest.Parse(request.Target, out ReadOnlyMemory<byte> key)
-            ?? KeyQuery.Put.CheckApplies(request.Target);
-        return refused is null ? _writes.PutAsync(context, new KvRequest(request, key)) : new(refused);
-    }
-
-    /// <summary>Handles <c>DELETE /v1/kv/KEY</c>.</summary>
-    private ValueTask<Problem?> DeleteAsync(HttpContext context, ApiRequest request)
-    {
-        Problem? refused = KvRequest.Parse(request.Target, out ReadOnlyMemory<byte> key)
-            ?? KeyQuery.Delete.CheckApplies(request.Target)
-            ?? CheckNoBody(context);
-        return refused is null ? _writes.DeleteAsync(context, new KvRequest(request, key)) : new(refused);
-    }
-
-    /// <summary>Handles <c>GET /v1/kv</c>, whose query selects a range or one key.</summary>
-    private ValueTask<Problem?> GetByQueryAsync(HttpContext context, ApiRequest request)
     {
         Problem? refused = KvRequest.Parse(request.Target, out ReadOnlyMemory<byte> key)
             ?? (key.IsEmpty ? KeyQuery.List : KeyQuery.Get).CheckApplies(request.Target)
@@ -96,16 +70,16 @@ internal sealed class KvEndpoints(KvService store, CommonHeaders common)
         return key.IsEmpty ? _lists.ListAsync(context, parsed) : _reads.GetAsync(context, parsed);
     }
 
-    /// <summary>Handles <c>PUT /v1/kv</c>, whose query must name a key.</summary>
-    private ValueTask<Problem?> PutByQueryAsync(HttpContext context, ApiRequest request)
+    /// <summary>Handles <c>PUT /v1/kv/KEY</c>, and <c>/v1/kv</c>, whose query must name a key.</summary>
+    private ValueTask<Problem?> PutAsync(HttpContext context, ApiRequest request)
     {
         Problem? refused = KvRequest.Parse(request.Target, out ReadOnlyMemory<byte> key)
             ?? (key.IsEmpty ? NoKey : KeyQuery.Put.CheckApplies(request.Target));
         return refused is null ? _writes.PutAsync(context, new KvRequest(request, key)) : new(refused);
     }
 
-    /// <summary>Handles <c>DELETE /v1/kv</c>, whose query selects a range or one key.</summary>
-    private ValueTask<Problem?> DeleteByQueryAsync(HttpContext context, ApiRequest request)
+    /// <summary>Handles <c>DELETE /v1/kv/KEY</c>, and <c>/v1/kv</c>, whose query selects a range or one key.</summary>
+    private ValueTask<Problem?> DeleteAsync(HttpContext context, ApiRequest request)
     {
         Problem? refused = KvRequest.Parse(request.Target, out ReadOnlyMemory<byte> key)
             ?? (key.IsEmpty ? CheckRangeToDelete(request.Target) : KeyQuery.Delete.CheckApplies(request.Target))

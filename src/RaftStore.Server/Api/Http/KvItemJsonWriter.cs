@@ -53,16 +53,12 @@ internal static class KvItemJsonWriter
 
     private static void WriteTail(IBufferWriter<byte> writer, in StoredItem item, bool utf8, bool plain)
     {
-        writer.Write(",\"createRevision\":"u8);
-        writer.WriteNumber(item.CreateRevision);
-        writer.Write(",\"modRevision\":"u8);
-        writer.WriteNumber(item.ModRevision);
-        writer.Write(",\"version\":"u8);
-        writer.WriteNumber(item.Version);
+        writer.WriteNumber(",\"createRevision\":"u8, item.CreateRevision);
+        writer.WriteNumber(",\"modRevision\":"u8, item.ModRevision);
+        writer.WriteNumber(",\"version\":"u8, item.Version);
         if (item.Lease != 0)
         {
-            writer.Write(",\"lease\":\""u8);
-            writer.WriteNumber(item.Lease);
+            writer.WriteNumber(",\"lease\":\""u8, item.Lease);
             writer.Write("\""u8);
         }
 

@@ -105,10 +105,8 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
 
     private static void WritePageHead(PipeWriter writer, in PageBounds page, long revision, ulong digest)
     {
-        writer.Write("{\"revision\":"u8);
-        writer.WriteNumber(revision);
-        writer.Write(",\"count\":"u8);
-        writer.WriteNumber(page.Items);
+        writer.WriteNumber("{\"revision\":"u8, revision);
+        writer.WriteNumber(",\"count\":"u8, page.Items);
         writer.Write(page.More ? ",\"more\":true"u8 : ",\"more\":false"u8);
         if (page.More)
         {

@@ -14,6 +14,7 @@ internal readonly record struct KvRequest(ApiRequest Received, ReadOnlyMemory<by
     public RequestTarget Target => Received.Target;
 
     /// <summary>Checks the values in the query, and decodes the key from the path or the query.</summary>
+    /// <remarks>An empty key is an error, so the key is empty only if the target names none.</remarks>
     /// <returns>The error, or null.</returns>
     public static Problem? Parse(RequestTarget target, out ReadOnlyMemory<byte> key)
     {

@@ -27,10 +27,11 @@ internal static class RawJsonWriter
     /// <summary>Escapes only what JSON requires: the response is never embedded in HTML.</summary>
     private static readonly JavaScriptEncoder Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping;
 
-    /// <summary>Writes a number.</summary>
-    public static void WriteNumber(this IBufferWriter<byte> writer, long value)
+    /// <summary>Writes a number after its label, such as <c>"revision":</c>. The label is written as it is.</summary>
+    public static void WriteNumber(this IBufferWriter<byte> writer, ReadOnlySpan<byte> label, long value)
     {
         const int MaxDigits = 20;
+        writer.Write(label);
         if (!Utf8Formatter.TryFormat(value, writer.GetSpan(MaxDigits), out int written))
         {
             throw new InvalidOperationException("A pipe returned less memory than was asked for.");

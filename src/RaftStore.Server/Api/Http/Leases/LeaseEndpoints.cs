@@ -69,9 +69,6 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, Commo
         return outcome.Problem ?? WriteGrant(context, outcome.Result);
     }
 
-    private static Problem NotFound(string id) =>
-        new(ProblemType.LeaseNotFound, $"There is no lease {id}. It may have ended.");
-
     private static bool TryParseId(string text, out long id) =>
         long.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out id) && id != 0;
 
@@ -185,7 +182,7 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, Commo
         KvView view = read.View!;
         if (view.Table<LeasesView>().Find(id) is not { } lease)
         {
-            return NotFound(id.ToString(CultureInfo.InvariantCulture));
+            return new Problem(ProblemType.LeaseNotFound, $"There is no lease {id}. It may have ended.");
         }
 
         bool wantsKeys = Parameters.LeaseKeys.IsSet(request.Target);

@@ -135,8 +135,7 @@ internal sealed class GetBatchHandler(KvService store, CommonHeaders common)
     {
         response.ContentType = MediaTypes.Json;
         ArrayBufferWriter<byte> json = new(2 * BufferBytes);
-        json.Write("{\"succeeded\":true,\"revision\":"u8);
-        json.WriteNumber(revision);
+        json.WriteNumber("{\"succeeded\":true,\"revision\":"u8, revision);
         json.Write(",\"responses\":["u8);
         for (int i = 0; i < items.Length; i++)
         {

@@ -20,13 +20,14 @@ internal sealed class TransactionWriter(HttpResponse response, bool isUtf8, KvRe
     public async ValueTask<bool> WriteAsync(TransactionRequest request, KvResult result, bool explains)
     {
         bool succeeded = result.Status == KvStatus.Done;
-        _writer.Write(succeeded ? "{\"succeeded\":true,\"revision\":"u8 : "{\"succeeded\":false,\"revision\":"u8);
-        _writer.WriteNumber(result.Revision);
+        _writer.WriteNumber(
+            succeeded ? "{\"succeeded\":true,\"revision\":"u8 : "{\"succeeded\":false,\"revision\":"u8,
+            result.Revision
+        );
         if (explains && !succeeded)
         {
             // Here, Deleted is the index of the failed comparison, and Previous is the item that failed it.
-            _writer.Write(",\"explain\":{\"compare\":"u8);
-            _writer.WriteNumber(result.Deleted);
+            _writer.WriteNumber(",\"explain\":{\"compare\":"u8, result.Deleted);
             _writer.Write(",\"saw\":"u8);
             if (!await WriteItemOrNullAsync(result.Previous))
             {
@@ -58,8 +59,7 @@ internal sealed class TransactionWriter(HttpResponse response, bool isUtf8, KvRe
         switch (operation)
         {
             case { Put: { } put }:
-                _writer.Write("\"put\":{\"version\":"u8);
-                _writer.WriteNumber(result.Version);
+                _writer.WriteNumber("\"put\":{\"version\":"u8, result.Version);
                 if (put.Prev)
                 {
                     _writer.Write(",\"prev\":"u8);
@@ -71,8 +71,7 @@ internal sealed class TransactionWriter(HttpResponse response, bool isUtf8, KvRe
 
                 return EndObject();
             case { Delete: { } delete }:
-                _writer.Write("\"delete\":{\"deleted\":"u8);
-                _writer.WriteNumber(result.Deleted);
+                _writer.WriteNumber("\"delete\":{\"deleted\":"u8, result.Deleted);
                 if (delete.Prev)
                 {
                     _writer.Write(",\"prev\":"u8);

@@ -65,10 +65,8 @@ internal sealed class WatchWriter(PipeWriter writer, WatchStream stream)
     /// <summary>Writes a progress event: every change up to the revision was sent.</summary>
     private void WriteProgress(long revision)
     {
-        writer.Write("event: progress\nid: "u8);
-        writer.WriteNumber(revision);
-        writer.Write("\ndata: {\"revision\":"u8);
-        writer.WriteNumber(revision);
+        writer.WriteNumber("event: progress\nid: "u8, revision);
+        writer.WriteNumber("\ndata: {\"revision\":"u8, revision);
         writer.Write("}\n\n"u8);
     }
 
@@ -76,8 +74,10 @@ internal sealed class WatchWriter(PipeWriter writer, WatchStream stream)
     /// <param name="resumeAt">The first revision at which a new watch can start.</param>
     private void WriteEnd(long resumeAt)
     {
-        writer.Write(_isSlow ? "event: lagging\ndata: {\"resume\":"u8 : "event: compacted\ndata: {\"resume\":"u8);
-        writer.WriteNumber(resumeAt);
+        writer.WriteNumber(
+            _isSlow ? "event: lagging\ndata: {\"resume\":"u8 : "event: compacted\ndata: {\"resume\":"u8,
+            resumeAt
+        );
         writer.Write("}\n\n"u8);
     }
 
@@ -125,10 +125,8 @@ internal sealed class WatchWriter(PipeWriter writer, WatchStream stream)
 
     private async ValueTask<bool> WriteAsync(PipeWriter target, WatchedRevision message)
     {
-        target.Write("event: change\nid: "u8);
-        target.WriteNumber(message.Revision);
-        target.Write("\ndata: {\"revision\":"u8);
-        target.WriteNumber(message.Revision);
+        target.WriteNumber("event: change\nid: "u8, message.Revision);
+        target.WriteNumber("\ndata: {\"revision\":"u8, message.Revision);
         target.Write(",\"events\":["u8);
         for (int i = 0; i < message.Changes.Count; i++)
         {
