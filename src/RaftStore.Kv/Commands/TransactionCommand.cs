@@ -171,7 +171,7 @@ internal readonly ref struct TransactionCommand(ReadOnlySpan<byte> encoded) : IC
         RevisionBounds readable = new(state.CompactedRevision, state.Revision);
         TransactionCost cost = new(state.Versions, ChangeId.Latest, state.Limits, readable, entry.Meter, state);
         TransactionBranch chosen = new(plan);
-        foreach (object? pause in cost.Check(plan, chosen))
+        foreach (object? pause in cost.Check(chosen))
         {
             state.Steps++;
             yield return pause;

@@ -78,7 +78,7 @@ internal sealed class TransactionCost(
     /// yield.
     /// </summary>
     /// <param name="chosen">A new object in which this method records the chosen branch.</param>
-    internal IEnumerable Check(TransactionPlan plan, TransactionBranch chosen)
+    internal IEnumerable Check(TransactionBranch chosen)
     {
         foreach (object? pause in chosen.Choose(store, asOf, meter, new StrongBox<long>(HardLimits.MaxResultBytes)))
         {

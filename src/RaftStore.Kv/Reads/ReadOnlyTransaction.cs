@@ -42,7 +42,7 @@ public sealed class ReadOnlyTransaction
             _meter
         );
         TransactionBranch chosen = new(plan);
-        foreach (object? pause in cost.Check(plan, chosen))
+        foreach (object? pause in cost.Check(chosen))
         {
             if (_meter.TryEndSlice())
             {

@@ -197,10 +197,10 @@ internal sealed class LogCommand
             revision.Info,
             session.IsJson
                 ? Json.Serialize(RevisionOutput.Of(revision), HistoryJson.Default.RevisionOutput)
-                : ToText(session, revision, prefix)
+                : ToText(revision, prefix)
         );
 
-    private static string ToText(Session session, RevisionSummary revision, string prefix)
+    private static string ToText(RevisionSummary revision, string prefix)
     {
         string head =
             $"{revision.Revision}  {ChangeFormat.Time(revision.Info)}  {ChangeFormat.Author(revision.Info)}  ";

@@ -98,11 +98,7 @@ internal sealed class EtcdAuthService(
                     null
                 )
         );
-        if (refused is not null)
-        {
-            throw EtcdErrors.Of(refused);
-        }
-
+        EtcdErrors.ThrowIfAny(refused);
         return new HeaderResponse { Header = node.Header() };
     }
 
@@ -202,12 +198,9 @@ internal sealed class EtcdAuthService(
     {
         AuthView rules = await ReadAsync(call, RequiredPermission.Authenticated);
         bool hasRole = rules.Find(call.Service.Caller.Account)?.Roles.Contains(request.Role) == true;
-        if (
-            !hasRole
-            && permissions.Check(call.Service with { Permission = RequiredPermission.Auth }, rules) is { } refused
-        )
+        if (!hasRole)
         {
-            throw EtcdErrors.Of(refused);
+            EtcdErrors.ThrowIfAny(permissions.Check(call.Service with { Permission = RequiredPermission.Auth }, rules));
         }
 
         return new AuthRoleGetResponse

@@ -56,7 +56,7 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
 
             // While a long response is sent, the caller's permission for this range is checked again.
             call.Http?.Features.Get<ApiRequest>()?.ListedRange = query.Range;
-            response = await ReadAsync(call, reader.Read(query), store) with { Header = header };
+            response = await ReadAsync(call, reader.Read(query)) with { Header = header };
             return response;
         }
         finally
@@ -166,7 +166,7 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
         }
 
         return await RespondAsync(call, outcome, hasWritten: true, async () =>
-            await EtcdTxnService.ToDeleteResponseAsync(call, outcome.Result, outcome.Reader, store) with
+            await EtcdTxnService.ToDeleteResponseAsync(call, outcome.Result, outcome.Reader) with
             {
                 Header = node.HeaderAt(outcome.Result.Revision),
             }
@@ -223,7 +223,7 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
     }
 
     /// <summary>The response to a query, without its header.</summary>
-    public static async ValueTask<RangeResponse> ReadAsync(EtcdCall call, RangeCursor cursor, KvService store)
+    public static async ValueTask<RangeResponse> ReadAsync(EtcdCall call, RangeCursor cursor)
     {
         (List<KeyValue> items, bool more) = await DeferredKeyValueList.ReadAsync(call, cursor);
         long count = await cursor.CountAsync(call.NextTimeSlice);

@@ -172,11 +172,12 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
     public async Task<LeaseLeasesResponse> LeasesAsync(EtcdCall call, LeaseLeasesRequest request)
     {
         KvView view = await ReadAsync(call, new ReadConstraints(IsStale: node.Status.IsLeaderless));
-        using IDisposable? copying = await ReserveAsync(call, (long)view.Table<LeasesView>().LeaseCount * ItemBytes);
+        LeasesView table = view.Table<LeasesView>();
+        using IDisposable? copying = await ReserveAsync(call, (long)table.LeaseCount * ItemBytes);
 
         // The list is all or nothing: the caller must be allowed to read every lease.
         AccountPermissions permissions = view.Permissions;
-        if (!permissions.IsUnrestricted && !view.Table<LeasesView>().All.All(lease => lease.MayBeReadBy(permissions)))
+        if (!permissions.IsUnrestricted && !table.All.All(lease => lease.MayBeReadBy(permissions)))
         {
             throw EtcdErrors.Of(Authorizer.Refuse(isAuthenticated: true));
         }
@@ -184,7 +185,7 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
         return new LeaseLeasesResponse
         {
             Header = node.HeaderAt(view.Revision),
-            Leases = [.. view.Table<LeasesView>().All.Select(lease => new LeaseStatus { Id = lease.Id })],
+            Leases = [.. table.All.Select(lease => new LeaseStatus { Id = lease.Id })],
         };
     }
 

@@ -40,8 +40,7 @@ internal sealed class EtcdTxnService(NodeService node, KvService store)
     public static async ValueTask<DeleteRangeResponse> ToDeleteResponseAsync(
         EtcdCall call,
         KvResult result,
-        KvReader? reader,
-        KvService store
+        KvReader? reader
     ) =>
         new()
         {
@@ -171,7 +170,7 @@ internal sealed class EtcdTxnService(NodeService node, KvService store)
                 {
                     { RequestRange: not null } when part.Deferred is { } query => new ResponseOp
                     {
-                        ResponseRange = await EtcdKvService.ReadAsync(call, reader!.Read(query), store) with
+                        ResponseRange = await EtcdKvService.ReadAsync(call, reader!.Read(query)) with
                         {
                             Header = header,
                         },
@@ -208,10 +207,7 @@ internal sealed class EtcdTxnService(NodeService node, KvService store)
                     },
                     _ => new ResponseOp
                     {
-                        ResponseDeleteRange = await ToDeleteResponseAsync(call, part, reader, store) with
-                        {
-                            Header = header,
-                        },
+                        ResponseDeleteRange = await ToDeleteResponseAsync(call, part, reader) with { Header = header },
                     },
                 }
             );
