@@ -1,3 +1,5 @@
+using RaftStore.Kv.Mvcc;
+
 namespace RaftStore.Kv;
 
 /// <summary>
@@ -18,7 +20,7 @@ internal sealed class CostMeter
     /// <summary>The end of a lease must also look each key up.</summary>
     internal const long RevokeCost = 3;
 
-    /// <summary>Looking up long keys with a common prefix takes as long for this many bytes as reading a key.</summary>
+    /// <summary>Long keys pay by their length instead: this many bytes take as long as reading a key.</summary>
     internal const int KeyBytesPerCost = 32;
 
     /// <summary>The work of a read's time slice. It takes about as long as sending one chunk of a response.</summary>
@@ -47,6 +49,27 @@ internal sealed class CostMeter
     {
         Used += cost;
         _sliceUsed += cost;
+    }
+
+    /// <summary>Charges for deleting a range: by the number of its keys, or by their length if that is more.</summary>
+    internal void ChargeDelete(VersionStore store, in KvRange range)
+    {
+        long count = store.CountLive(range);
+        long cost = DeleteCost * count;
+        long bytes = 0;
+        IndexCursor at = store.Index.Seek(range.Start.Span);
+
+        // Stop once the request is too costly, so that the limit bounds this work too.
+        for (long measured = 0; measured < count && Used + cost <= Limit; measured++)
+        {
+            at = at.SkipDead(ChangeId.Latest, direction: 1)!.Value;
+            store.Index.PrefetchAfter(at);
+            bytes += store[at.Slot.Address].Key.Length;
+            cost = Math.Max(cost, bytes / KeyBytesPerCost);
+            at = at.Next;
+        }
+
+        Charge(cost);
     }
 
     /// <summary>

@@ -119,7 +119,7 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
         // A transaction has already paid for its range deletes.
         if (!entry.HasCheckedQuota)
         {
-            entry.Meter.Charge(CostMeter.DeleteCost * count);
+            entry.Meter.ChargeDelete(state.Versions, range);
         }
 
         if (entry.Meter.IsExceeded)

@@ -131,7 +131,7 @@ internal sealed class TransactionCost(
 
     /// <summary>
     /// Charges the meter for the branch's range reads and range deletes. A change cannot be undone, so a transaction
-    /// pays before it writes. The index counts their keys without visiting them.
+    /// pays before it writes.
     /// </summary>
     private IEnumerable ChargeRanges(TransactionBranch chosen)
     {
@@ -164,7 +164,7 @@ internal sealed class TransactionCost(
         // Overlapping deletes are merged, because a key is deleted only once.
         foreach (KvRange range in new RangeSet(deleted).Within(KvRange.From(default)))
         {
-            meter.Charge(CostMeter.DeleteCost * store.CountLive(range));
+            meter.ChargeDelete(store, range);
             yield return null;
         }
     }

@@ -33,6 +33,9 @@ internal sealed class KvService(
     /// </summary>
     private const int TransactionOverheadBytes = 16 << 10;
 
+    /// <summary>Each look lets one more of the nodes that wait together go first.</summary>
+    private const int LooksBeforeLargeWrite = 3;
+
     private long _totalCost;
 
     /// <summary>The sum of <see cref="KvResult.Cost"/> over the requests of this node's clients.</summary>
@@ -425,18 +428,10 @@ internal sealed class KvService(
         long startedMs = host.Clock.NowMs;
         try
         {
-            if (seats >= FairQueuing.LargeWriteSeats)
+            if (seats >= FairQueuing.LargeWriteSeats && await WaitForLargeWritesAsync(call) is { } unsure)
             {
-                // Let the large writes through other nodes finish first, or small writes would wait for all of them.
-                RefusalReason unsure = await Replica.ConfirmReadAsync(
-                    DeadlineOf(call),
-                    waitsForLeader: call.WaitsForLeader
-                );
-                if (unsure != RefusalReason.None)
-                {
-                    cost = 0;
-                    return RefuseWrite(unsure);
-                }
+                cost = 0;
+                return RefuseWrite(unsure);
             }
 
             ChangeOutcome outcome = await ProposeAsync(
@@ -457,6 +452,38 @@ internal sealed class KvService(
         {
             fairness.EndLongWrite(call.Caller, turn, cost, host.Clock.NowMs - startedMs);
         }
+    }
+
+    /// <summary>
+    /// Lets the large writes through other nodes finish first, or small writes would wait for all of them in a row.
+    /// </summary>
+    /// <remarks>
+    /// Two nodes that have waited for the same write would go on together. So each pauses for up to half of its wait,
+    /// at random, and looks again, as non-persistent CSMA does (Kleinrock and Tobagi, 1975).
+    /// </remarks>
+    /// <returns>Null if the write may be proposed.</returns>
+    private async ValueTask<RefusalReason?> WaitForLargeWritesAsync(ServiceCallContext call)
+    {
+        byte[] lots = new byte[LooksBeforeLargeWrite];
+        host.FillRandom(lots);
+        long waitedMs = 0;
+        foreach (byte lot in lots)
+        {
+            await Task.Delay(TimeSpan.FromMilliseconds(waitedMs / 2 * lot / byte.MaxValue), host.Time);
+            long startedMs = host.Clock.NowMs;
+            RefusalReason unsure = await Replica.ConfirmReadAsync(
+                DeadlineOf(call),
+                waitsForLeader: call.WaitsForLeader
+            );
+            if (unsure != RefusalReason.None)
+            {
+                return unsure;
+            }
+
+            waitedMs = host.Clock.NowMs - startedMs;
+        }
+
+        return null;
     }
 
     /// <summary>

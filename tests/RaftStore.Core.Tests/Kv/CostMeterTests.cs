@@ -114,6 +114,33 @@ public sealed class CostMeterTests : IDisposable
         Assert.Equal(Keys, reader.Read(new RangeQuery(All)).Count());
     }
 
+    // Defect: deleting 1.4 million keys of 409 bytes held up other writes for 2.6 s.
+    [Theory]
+    [InlineData(64, 200, false)]
+    [InlineData(320, 1000, false)]
+    [InlineData(320, 1000, true)]
+    public void RangeDelete_OfLongKeys_PaysByTheirLength(int keyBytes, int cost, bool isInTransaction)
+    {
+        for (int key = 0; key < 100; key++)
+        {
+            _store.ApplyNext(PutCommand.Encode(Bytes.Of($"u/{key}".PadRight(keyBytes)), "old"u8));
+            _store.ApplyNext(PutCommand.Encode(Bytes.Of($"u/{key}".PadRight(keyBytes)), "new"u8));
+        }
+
+        DeleteRangeCommand delete = new(KvRange.Prefix(Bytes.Of("u/")));
+        KvOperations operations = new();
+        operations.Delete(delete);
+        ReadOnlyMemory<byte> command = isInTransaction
+            ? new KvTransaction([], operations, new()).Encode()
+            : delete.Encode();
+
+        SetLimit(_store, cost - 1);
+        Assert.Equal(KvStatus.TooCostly, _store.ApplyNext(command.ToArray()).Status);
+        SetLimit(_store, cost);
+        KvResult result = _store.ApplyNext(command.ToArray());
+        Assert.Equal((KvStatus.Done, cost), (result.Status, result.Cost));
+    }
+
     [Fact]
     public void Reads_ThatPassOnlyNewerKeys_StillYield()
     {

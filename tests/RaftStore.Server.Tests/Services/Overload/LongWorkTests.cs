@@ -175,6 +175,23 @@ public sealed class LongWorkTests
             await Assert.ThrowsAsync<RpcException>(() => both);
         });
 
+    // Defect: two nodes that had waited for the same large write proposed theirs together.
+    [Theory]
+    [InlineData(1, 0)]
+    [InlineData(100, 3)]
+    public void LongWrite_KnownToBeLarge_CatchesUpSeveralTimesFirst(int compares, int looks) =>
+        SimulatedCluster.Run(nodes: 3, async cluster =>
+        {
+            GrpcCaller etcd = cluster.Grpc(cluster.Nodes[0]);
+            await FillAsync(etcd);
+            Node.NodeCounters counters = cluster.Nodes[0].Host!.StartedReplica.Counters;
+            long before = counters.ConfirmedReads;
+
+            await Record.ExceptionAsync(() => etcd.CallAsync(EtcdMethods.Txn, Comparing(compares)));
+
+            Assert.Equal(looks, counters.ConfirmedReads - before);
+        });
+
     // Defect: a write that timed out was free, though it was applied later.
     [Fact]
     public void LongWrite_ThatTimesOut_PaysItsEstimate() => SimulatedCluster.Run(nodes: 3, async cluster =>
