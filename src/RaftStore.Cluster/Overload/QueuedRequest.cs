@@ -126,7 +126,7 @@ internal readonly record struct ConcurrencyPermit(
     long GrantedUs,
     FairQueue.FlowQueue? Queue,
     bool IsReserve
-)
+) : IDisposable
 {
     /// <summary>Gives the seats back. Call this exactly once.</summary>
     /// <param name="isSample">
@@ -136,4 +136,7 @@ internal readonly record struct ConcurrencyPermit(
     /// How much more the request cost than was first estimated. The extra cost delays later requests in the same queue.
     /// </param>
     public void Release(bool isSample, long extraCost = 0) => Level?.Release(this, isSample, extraCost);
+
+    /// <summary>Like <see cref="Release"/>, without a sample.</summary>
+    public void Dispose() => Release(isSample: false);
 }

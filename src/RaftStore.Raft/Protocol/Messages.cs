@@ -219,11 +219,7 @@ public sealed record InstallSnapshot(
     SnapshotMetadata Snapshot,
     long OffsetBytes,
     ReadOnlyMemory<byte> Data
-) : Message(From, To, Term)
-{
-    /// <summary>True for the last chunk of the file.</summary>
-    public bool IsLast => OffsetBytes + Data.Length == Snapshot.LengthBytes;
-}
+) : Message(From, To, Term);
 
 /// <summary>
 /// The response to <see cref="InstallSnapshot"/>. The transfer is complete once the offset equals the file's length and

@@ -145,16 +145,14 @@ internal sealed class Http2FrameRateLimiter(int maxStreams)
         SequenceReader<byte> reader = new(read);
         while (NewStreams < MaxStreamsPerRead && TryReadHeader(ref reader))
         {
-            _skipBytes = PayloadBytesOf(_header);
+            // The length of the payload is the first 24 bits of the header.
+            _skipBytes = BinaryPrimitives.ReadUInt32BigEndian(_header) >> 8;
             _waste += IsWaste(lengthBytes: _skipBytes, sentBytes) ? 1 : 0;
             _waste += (FrameType)_header[TypeOffset] == FrameType.Settings ? (int)_skipBytes / MaxSettingsBytes : 0;
         }
 
         return reader.Consumed;
     }
-
-    /// <summary>The first 24 bits of a header.</summary>
-    private static uint PayloadBytesOf(ReadOnlySpan<byte> header) => BinaryPrimitives.ReadUInt32BigEndian(header) >> 8;
 
     private bool TryReadHeader(ref SequenceReader<byte> reader)
     {

@@ -115,7 +115,7 @@ internal static class ResponseMemory
                 return false;
             }
 
-            items = items + 1;
+            items++;
             longest = Math.Max(longest, item.Length);
 
             // Any item may be the last, and its span is valid only during this call. So copy each key, into one buffer.

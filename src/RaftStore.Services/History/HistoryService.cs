@@ -1,4 +1,5 @@
 using System.Text;
+using RaftStore.Cluster.Overload;
 using RaftStore.Contracts;
 using RaftStore.Kv;
 using RaftStore.Kv.History;
@@ -203,6 +204,15 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
             );
         }
 
+        // The size is known only after the preview. So a client's reverts take turns even for that, or the previews of
+        // those that must wait would take the processor from the one that every write waits for.
+        AdmissionTicket turn = fairness.AdmitLongWrite(call, FairQueuing.LargeWriteSeats);
+        if (turn.Queued is not null && !await turn.Queued)
+        {
+            return (null, fairness.Explain(turn.Queued));
+        }
+
+        using ConcurrencyPermit seats = turn.Seats;
         (RevertPreview? preview, Problem? problem) = await ScanAsync(call, query, KeyAccess.Write);
 
         // The request may be a retry of a revert that was applied before its target was compacted. Only the state

@@ -150,7 +150,7 @@ internal sealed class KvService(
         return ProposeAsync(call, encoded, seats, command.ValueBytes > 0, resumeOn);
     }
 
-    /// <summary>Proposes a revert, and waits for its outcome.</summary>
+    /// <summary>Proposes a revert, and waits for its outcome. The caller has the client's turn for it.</summary>
     /// <param name="seats">The cost in fair queuing, from the revert's preview.</param>
     /// <param name="putBytes">
     /// What the restored values add to the store, from the preview. The command's length does not tell.
@@ -167,7 +167,7 @@ internal sealed class KvService(
             return ValueTask.FromResult(RefuseWrite(RefusalReason.NodeQuota));
         }
 
-        return ProposeLongAsync(call, command.Encode(), seats, hasValues: true);
+        return ProposeLongAsync(call, command.Encode(), seats, hasValues: true, hasTurn: true);
     }
 
     /// <summary>
@@ -209,7 +209,7 @@ internal sealed class KvService(
             ChangeOutcome written =
                 transaction.Ranges > 0
                     ? await ProposeLongAsync(call, command, seats + SeatsToCompare(transaction, before), hasValues)
-                    : await ProposeAsync(call, command, seats, hasValues, ContinuationThread.ThreadPool);
+                    : await ProposeAsync(call, command, seats, hasValues);
             return Audited(WithReader(written, before));
         }
 
@@ -412,12 +412,13 @@ internal sealed class KvService(
         ServiceCallContext call,
         ReadOnlyMemory<byte> unguarded,
         long seats,
-        bool hasValues
+        bool hasValues,
+        bool hasTurn = false
     )
     {
         // The wait counts towards the request's timeout.
         call = call with { DeadlineMs = DeadlineOf(call) };
-        AdmissionTicket turn = fairness.AdmitLongWrite(call, seats);
+        AdmissionTicket turn = hasTurn ? default : fairness.AdmitLongWrite(call, seats);
         if (turn.Queued is not null && !await turn.Queued)
         {
             return new ChangeOutcome(default, fairness.Explain(turn.Queued));
@@ -434,13 +435,7 @@ internal sealed class KvService(
                 return RefuseWrite(unsure);
             }
 
-            ChangeOutcome outcome = await ProposeAsync(
-                call,
-                unguarded,
-                seats,
-                hasValues,
-                ContinuationThread.ThreadPool
-            );
+            ChangeOutcome outcome = await ProposeAsync(call, unguarded, seats, hasValues);
             if (outcome.Problem?.Type != ProblemType.Timeout)
             {
                 cost = outcome.Result.Cost;
@@ -499,7 +494,7 @@ internal sealed class KvService(
         ReadOnlyMemory<byte> unguarded,
         long seats,
         bool hasValues,
-        ContinuationThread resumeOn
+        ContinuationThread resumeOn = ContinuationThread.ThreadPool
     )
     {
         AdmissionTicket admission = fairness.Admit(call, seats, isWrite: true);

@@ -243,7 +243,7 @@ internal readonly struct AdmissionTicket(QueuedRequest? queued, ConcurrencyPermi
     /// </summary>
     public QueuedRequest? Queued => queued;
 
-    private ConcurrencyPermit Seats => queued?.Seats ?? seats;
+    public ConcurrencyPermit Seats => queued?.Seats ?? seats;
 
     /// <summary>Releases the call's seats. Call this exactly once.</summary>
     /// <param name="hasSucceeded">True if the write was applied or the read was confirmed.</param>

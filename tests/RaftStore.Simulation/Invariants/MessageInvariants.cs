@@ -77,7 +77,7 @@ internal sealed class MessageInvariants(ClusterInvariants invariants)
             case AppendEntriesResponse:
                 invariants.Coverage.Hit("append refused");
                 break;
-            case InstallSnapshot { IsLast: true }:
+            case InstallSnapshot chunk when chunk.OffsetBytes + chunk.Data.Length == chunk.Snapshot.LengthBytes:
                 invariants.Coverage.Hit("snapshot sent");
                 break;
         }

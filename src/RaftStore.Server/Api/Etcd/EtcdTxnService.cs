@@ -140,7 +140,7 @@ internal sealed class EtcdTxnService(NodeService node, KvService store)
         return operations;
     }
 
-    private async ValueTask<TxnResponse> ToResponseAsync(
+    private static async ValueTask<TxnResponse> ToResponseAsync(
         EtcdCall call,
         TxnRequest request,
         KvResult result,

@@ -175,6 +175,23 @@ public sealed class LongWorkTests
             await Assert.ThrowsAsync<RpcException>(() => both);
         });
 
+    // Defect: the previews of reverts that had to wait took the processor from the revert that was being applied.
+    [Fact]
+    public void Reverts_OfOneClient_TakeTurnsBeforeTheirPreviews() => SimulatedCluster.Run(nodes: 3, async cluster =>
+        {
+            ClientLoad load = await OwnLoadAsync(cluster);
+            cluster.Isolate(cluster.Nodes[0]);
+
+            Task all = Concurrently.RunAsync(3, _ =>
+                SendAsync(cluster, "POST", "/v1/revert?prefix=k/", """{"to":"1"}""")
+            );
+            await cluster.DelayAsync(TimeSpan.FromMilliseconds(100));
+            Assert.Equal(2, load.Writes.Load.Waiting);
+
+            await all;
+            Assert.True(load.Writes.IsIdle);
+        });
+
     // Defect: two nodes that had waited for the same large write proposed theirs together.
     [Theory]
     [InlineData(1, 0)]
