@@ -75,8 +75,8 @@ public sealed record ZoneStatus(string Name, int Voters, bool SurvivesLoss, bool
 /// </param>
 /// <param name="TooSmall">True if the member has too little memory for the store; otherwise absent.</param>
 /// <param name="WaitsFor">
-/// Why a learner has no vote yet: <c>memory</c>, <c>catch-up</c>, <c>promote</c> (by an operator), <c>vacancy</c> or
-/// <c>zone</c>. Absent for a read replica, and without a leader.
+/// Why a learner has no vote yet: <c>memory</c>, <c>catch-up</c>, <c>promote</c> (by an operator), or for a spare
+/// <c>vacancy</c>. Absent for a read replica, and without a leader.
 /// </param>
 public sealed record ClusterMember(
     string Id,
@@ -130,7 +130,7 @@ public sealed record SnapshotTransfer(long HeldBytes, long Bytes);
 /// overrides this field.
 /// </param>
 /// <param name="ReadReplica">If true, the member is a read replica and is never promoted.</param>
-/// <param name="Spare">If true, the member is promoted only to fill a vacancy, or to take a dead voter's place.</param>
+/// <param name="Spare">If true, the member votes only if the leader needs it for the best set of voters.</param>
 /// <param name="BootstrapExpect">
 /// A spare's <c>--bootstrap-expect</c>, from 0 to 15. A cluster that wants only one voter adopts this number.
 /// </param>

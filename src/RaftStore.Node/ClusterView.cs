@@ -37,9 +37,6 @@ public sealed record ClusterMemberView(
     /// <summary>True if the member has too little memory for the store.</summary>
     public bool IsTooSmall { get; init; }
 
-    /// <inheritdoc cref="MemberProgress.SpareWait"/>
-    public SpareWait SpareWait { get; init; }
-
     /// <summary>During a change of voters: true if the member is only among the new voters.</summary>
     public bool IsIncoming { get; init; }
 

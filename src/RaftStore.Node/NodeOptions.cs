@@ -24,6 +24,9 @@ public sealed record NodeOptions
     /// <summary>This node's zone and leader priority. The node publishes them in the cluster configuration.</summary>
     public Placement Placement { get; init; } = Placement.None;
 
+    /// <summary>True if the node announces its stop, so that a spare may take its vote at once.</summary>
+    public bool HandsOverVote { get; init; }
+
     /// <summary>
     /// Maximum bytes of proposals and reads that may wait for the event loop. Further requests are refused.
     /// </summary>

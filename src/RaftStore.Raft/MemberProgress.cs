@@ -29,24 +29,6 @@ public readonly record struct MemberProgress(
 
     /// <summary>True if the member responds and lacks entries, but has made no progress for seconds.</summary>
     public bool IsStalled { get; init; }
-
-    /// <summary>Why a spare has no place among the voters.</summary>
-    public SpareWait SpareWait { get; init; }
-}
-
-/// <summary>Why a spare has no place among the voters. The numbers are part of the wire format.</summary>
-public enum SpareWait
-{
-    /// <summary>The member has a place, or is no spare.</summary>
-    None = 0,
-
-    /// <summary>The cluster has all the voters that it wants, and none that the spare could replace is dead.</summary>
-    Vacancy = 1,
-
-    /// <summary>
-    /// There is a place, but with the spare in it, the cluster would not survive the loss of some zone.
-    /// </summary>
-    Zone = 2,
 }
 
 /// <summary>How a leader sends entries to a follower.</summary>

@@ -63,6 +63,9 @@ public sealed class DataDirectory : IDisposable
     /// <summary>The name of the file that every node's directory has, once the node belongs to a cluster.</summary>
     public const string IdentityName = IdentityFile.Name;
 
+    /// <summary>The folder that keeps the old data of a member that was removed and has joined again.</summary>
+    public const string SetAsideName = DirectoryReplacement.ArchivePrefix + "rejoin";
+
     private const string LockName = "LOCK";
     private const string InstanceName = "instance";
     private const string ErasingName = "erasing";
@@ -276,12 +279,26 @@ public sealed class DataDirectory : IDisposable
     }
 
     /// <summary>
-    /// Deletes the identity, the log and the snapshots. The caller must first close the log and the snapshots. The
-    /// deletion is atomic even across a crash, because the next <see cref="Open"/> finishes it.
+    /// Clears the directory for a new member. A read replica's data is deleted. Any other member's is moved to
+    /// <see cref="SetAsideName"/>, in place of an earlier copy. The caller must first close the log and the snapshots.
+    /// This is atomic even across a crash, because the next <see cref="Open"/> finishes it.
     /// </summary>
-    /// <exception cref="StorageIoException">The directory's contents may or may not have been deleted.</exception>
+    /// <exception cref="StorageIoException">The directory may or may not have been cleared.</exception>
     public void Erase()
     {
+        string aside = DurableFiles.Combine(Path, SetAsideName);
+        if (_files.DirectoryExists(aside))
+        {
+            DirectoryReplacement.DeleteTree(_files, aside);
+            _files.SyncDirectory(Path);
+        }
+
+        if (!Identity!.IsReadReplica)
+        {
+            _files.CreateDirectory(aside);
+            _files.SyncDirectory(Path);
+        }
+
         _files.Rename(DurableFiles.Combine(Path, IdentityFile.Name), DurableFiles.Combine(Path, ErasingName));
         _files.SyncDirectory(Path);
         Identity = null;
@@ -445,6 +462,21 @@ public sealed class DataDirectory : IDisposable
 
     private static void FinishErasing(IFileSystem files, string path)
     {
+        string aside = DurableFiles.Combine(path, SetAsideName);
+        if (files.DirectoryExists(aside))
+        {
+            string[] kept = [WalName, SnapshotsName, InstanceName, QuarantineMarker.Name, OlderCopyName];
+            foreach (string name in kept)
+            {
+                DirectoryReplacement.Archive(files, path, aside, name);
+            }
+
+            files.Rename(DurableFiles.Combine(path, ErasingName), DurableFiles.Combine(aside, IdentityFile.Name));
+            files.SyncDirectory(aside);
+            files.SyncDirectory(path);
+            return;
+        }
+
         foreach (string name in files.ListDirectories(path).Intersect([WalName, SnapshotsName]).ToArray())
         {
             DirectoryReplacement.DeleteTree(files, DurableFiles.Combine(path, name));
@@ -528,7 +560,12 @@ public sealed class DataDirectory : IDisposable
                         and not (InstanceName + DurableFiles.TemporarySuffix)
                         and not (IdentityFile.Name + DurableFiles.TemporarySuffix)
             )
-            ?? files.ListDirectories(path).FirstOrDefault(name => name != LostAndFound);
+            ?? files
+                .ListDirectories(path)
+                .FirstOrDefault(name =>
+                    name != LostAndFound
+                    && !name.StartsWith(DirectoryReplacement.ArchivePrefix, StringComparison.Ordinal)
+                );
         if (foreign is not null)
         {
             throw new DataDirectoryException(

@@ -65,8 +65,10 @@ internal static class DirectoryReplacement
         string archive = ArchivePath(path, replacement);
         files.CreateDirectory(archive);
         files.SyncDirectory(path);
-        ArchiveMarker(files, path, archive, QuarantineMarker.Name);
-        ArchiveMarker(files, path, archive, DataDirectory.OlderCopyName);
+
+        // A marker says that the data must not be used. It describes the old data, so it is archived first.
+        Archive(files, path, archive, QuarantineMarker.Name);
+        Archive(files, path, archive, DataDirectory.OlderCopyName);
         foreach (string name in names.Append(IdentityFile.Name))
         {
             Exchange(files, path, archive, name);
@@ -80,14 +82,13 @@ internal static class DirectoryReplacement
     internal static string ArchivePath(string path, ClusterId replacement) =>
         DurableFiles.Combine(path, ArchivePrefix + replacement);
 
-    // A marker is a file that says that the data must not be used. It describes the old data, so it is archived first.
-    // The marker may already be gone if this replacement is being resumed.
-    private static void ArchiveMarker(IFileSystem files, string path, string archive, string name)
+    /// <summary>Moves a file or a directory into an archive, unless an interrupted attempt has done that.</summary>
+    internal static void Archive(IFileSystem files, string path, string archive, string name)
     {
-        string marker = DurableFiles.Combine(path, name);
-        if (files.FileExists(marker))
+        string current = DurableFiles.Combine(path, name);
+        if (Exists(files, current))
         {
-            files.Rename(marker, DurableFiles.Combine(archive, name));
+            files.Rename(current, DurableFiles.Combine(archive, name));
             files.SyncDirectory(archive);
             files.SyncDirectory(path);
         }
@@ -102,15 +103,8 @@ internal static class DirectoryReplacement
         }
 
         // The new file or directory has not been moved into place yet, so anything at its destination is old data.
-        string current = DurableFiles.Combine(path, name);
-        if (Exists(files, current))
-        {
-            files.Rename(current, DurableFiles.Combine(archive, name));
-            files.SyncDirectory(archive);
-            files.SyncDirectory(path);
-        }
-
-        files.Rename(replacement, current);
+        Archive(files, path, archive, name);
+        files.Rename(replacement, DurableFiles.Combine(path, name));
         files.SyncDirectory(path);
         files.SyncDirectory(PendingPath(path));
     }

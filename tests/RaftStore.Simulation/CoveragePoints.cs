@@ -259,6 +259,8 @@ internal static class CoveragePoints
         "new machine got a dead one's address",
         "new machine got a dead one's name",
         "second machine deleted before the first was replaced",
+        "stopping voter replaced by a spare",
+        "vote moved to a better zone",
     ];
 
     public static IReadOnlyList<string> OfLeases { get; } =

@@ -134,10 +134,7 @@ internal sealed class JoinClient(
     private byte[] Body()
     {
         bool hasPlacement = settings.Zone.Length > 0 || settings.LeaderPriority != 0;
-
-        // With --discover and a dead-member timeout, a future voter waits as a spare: it votes only once it fills a
-        // vacancy or replaces a dead voter.
-        bool isSpare = settings is { Discover: not null, DeadMemberTimeoutMs: not null, IsReadReplica: false };
+        bool isSpare = settings.ReplacesVoters;
         AddMemberRequest member = new(
             settings.Name,
             settings.PeerAdvertise,

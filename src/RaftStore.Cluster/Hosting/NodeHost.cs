@@ -228,8 +228,8 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     }
 
     /// <summary>
-    /// True if this read replica is stopping because it was removed while disconnected. The read replica can rejoin if
-    /// a new <c>NodeHost</c> is started on the same data directory.
+    /// True if this node is stopping because it was removed for its silence. It joins again if a new <c>NodeHost</c> is
+    /// started on the same data directory.
     /// </summary>
     public bool WantsToRejoin { get; private set; }
 
@@ -335,12 +335,24 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     }
 
     /// <summary>
-    /// With <c>--leave-on-stop</c>, asks the leader to remove this node. The maximum election timeout limits how long
-    /// this method waits.
+    /// Waits until a spare has this node's vote, or with <c>--leave-on-stop</c>, asks the leader to remove this node.
+    /// Either takes at most twice the maximum election timeout.
     /// </summary>
     public async Task LeaveIfWantedAsync()
     {
-        if (!_settings.LeavesOnStop || Replica is not { } replica || Volatile.Read(ref _isRemoved) != 0)
+        if (Running is not { Replica: var replica } running || Volatile.Read(ref _isRemoved) != 0)
+        {
+            return;
+        }
+
+        if (_settings.ReplacesVoters)
+        {
+            await VoteHandover
+                .WaitAsync(replica, running.Transport.HasConnectionFrom, _settings.MaxElectionTimeoutMs)
+                .ConfigureAwait(false);
+        }
+
+        if (!_settings.LeavesOnStop)
         {
             return;
         }
@@ -351,7 +363,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
             .ConfigureAwait(false);
         if (outcome.Result == AdminResult.Done)
         {
-            OnRemoved("at its own request");
+            OnRemoved(new Removal("at its own request", IsEviction: false));
         }
         else
         {
@@ -583,8 +595,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     }
 
     /// <summary>Begins the shutdown of a node that was removed from its cluster. Only the first call counts.</summary>
-    /// <param name="source">How the node learned of its removal, for the log.</param>
-    private void OnRemoved(string source)
+    private void OnRemoved(Removal removal)
     {
         if (Interlocked.Exchange(ref _isRemoved, 1) != 0)
         {
@@ -597,11 +608,27 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
             // disconnected read replicas. A replica that received its own removal entry was connected, so an operator
             // must have removed it.
             WantsToRejoin = Replica?.Status.IsRemoved != true && !Stopping.IsCancellationRequested;
-            NodeLog.ReadReplicaRemoved(_log, source, WantsToRejoin ? "joins again" : "stops");
+            NodeLog.ReadReplicaRemoved(_log, removal.Source, WantsToRejoin ? "joins again" : "stops");
+        }
+        else if (!removal.IsEviction)
+        {
+            NodeLog.RemovedFromCluster(_log, removal.Source);
+        }
+        else if (_settings.ReplacesVoters)
+        {
+            WantsToRejoin = !Stopping.IsCancellationRequested;
+            NodeLog.Evicted(_log, removal.Source, DataDirectory.SetAsideName);
         }
         else
         {
-            NodeLog.RemovedFromCluster(_log, source);
+            Fail(
+                new DataDirectoryException(
+                    _settings.DataPath,
+                    offsetBytes: -1,
+                    $"this node was gone for too long, and its cluster has removed it ({removal.Source})",
+                    "Start it with --discover, and it joins again. Or start it with an empty directory and --join"
+                )
+            );
         }
 
         BeginShutdown();
@@ -726,9 +753,10 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
         PeerCertificates?.Dispose();
         ClientCertificates?.Dispose();
 
-        // A removed read replica deletes its data before it unlocks the directory.
+        // A removed read replica, and a node that joins again, clear the directory before they unlock it.
         using DataDirectory? directory = _directory;
-        if (_settings.IsReadReplica && Volatile.Read(ref _isRemoved) != 0 && directory?.Identity is not null)
+        bool isCleared = WantsToRejoin || (_settings.IsReadReplica && Volatile.Read(ref _isRemoved) != 0);
+        if (isCleared && directory?.Identity is not null)
         {
             try
             {

@@ -341,6 +341,13 @@ internal static partial class NodeLog
     public static partial void RemovedFromCluster(ILogger log, string source);
 
     [LoggerMessage(
+        2377,
+        LogLevel.Warning,
+        "This node was gone for too long, and its cluster has removed it ({Source}). It moves its data to {Folder} in its data directory, and joins again as a spare"
+    )]
+    public static partial void Evicted(ILogger log, string source, string folder);
+
+    [LoggerMessage(
         2370,
         LogLevel.Warning,
         "This read replica was removed from its cluster ({Source}). It deletes its data, and {Next}"

@@ -41,7 +41,7 @@ internal sealed class RunningNode : IDisposable
         WriteAheadLog log,
         NodeDependencies dependencies,
         ServerSettings settings,
-        Action<string> onRemoved
+        Action<Removal> onRemoved
     )
     {
         Started = new StartedNode(identity, replica, dependencies.Clock.NowMs);
@@ -77,10 +77,7 @@ internal sealed class RunningNode : IDisposable
     /// </param>
     /// <param name="dependencies">What the node needs from its host.</param>
     /// <param name="progress">Receives the progress of recovery.</param>
-    /// <param name="onRemoved">
-    /// Called, possibly repeatedly, when this node learns of its removal. The argument says how the node learned of the
-    /// removal.
-    /// </param>
+    /// <param name="onRemoved">Called, possibly repeatedly, when this node learns of its removal.</param>
     /// <exception cref="DataDirectoryException">The data directory is corrupt.</exception>
     public static RunningNode Start(
         ServerSettings settings,
@@ -90,7 +87,7 @@ internal sealed class RunningNode : IDisposable
         Func<Member, IReadOnlyList<string>> addressesOf,
         NodeDependencies dependencies,
         StartupProgress progress,
-        Action<string> onRemoved
+        Action<Removal> onRemoved
     )
     {
         Stopwatch watch = Stopwatch.StartNew();
@@ -136,7 +133,10 @@ internal sealed class RunningNode : IDisposable
                 network.Sockets,
                 supervisor,
                 network.Log
-            );
+            )
+            {
+                HasLeader = () => Volatile.Read(ref started)?.Status.Leader.IsNone == false,
+            };
             NodeOptions options = MakeOptions(
                 settings,
                 directory.Identity!,
@@ -274,6 +274,7 @@ internal sealed class RunningNode : IDisposable
             },
             Cluster = identity.Cluster,
             Placement = new Placement(settings.Zone, settings.LeaderPriority),
+            HandsOverVote = settings.ReplacesVoters,
             Observer = observer,
             Time = clock.Time,
             TimeOfDayOffsetMs = clock.TimeOfDayOffsetMs,

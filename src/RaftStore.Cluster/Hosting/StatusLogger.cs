@@ -1,5 +1,6 @@
 using RaftStore.Cluster.Limits;
 using RaftStore.Cluster.Settings;
+using RaftStore.Cluster.Transport;
 using RaftStore.Kv;
 using RaftStore.Node;
 using RaftStore.Node.Membership;
@@ -27,7 +28,7 @@ internal sealed class StatusLogger
     private readonly string _directory;
     private readonly string _clientUrl;
     private readonly ILogger _log;
-    private readonly Action<string> _onRemoved;
+    private readonly Action<Removal> _onRemoved;
     private readonly LeaderChangeFilter _leaderChanges;
     private readonly QuotaAlarm _quota;
     private readonly LogThrottle _diskCompactions = new(intervalMs: 3_600_000);
@@ -48,7 +49,7 @@ internal sealed class StatusLogger
         Func<NodeId, string?> nameOf,
         ServerSettings settings,
         ILogger log,
-        Action<string> onRemoved
+        Action<Removal> onRemoved
     )
     {
         _replica = replica;
@@ -75,10 +76,7 @@ internal sealed class StatusLogger
             );
         }
 
-        if (_seen.IsRemoved)
-        {
-            onRemoved("according to its snapshot");
-        }
+        ReportIfRemoved();
     }
 
     /// <summary>The logged elections and membership changes.</summary>
@@ -95,6 +93,15 @@ internal sealed class StatusLogger
         }
     }
 
+    private void ReportIfRemoved()
+    {
+        if (_seen.IsRemoved)
+        {
+            bool isEviction = _seen.AppliedConfiguration.Evicted.Contains(_seen.Id);
+            _onRemoved(new Removal($"according to an entry up to {_seen.AppliedIndex} of its own log", isEviction));
+        }
+    }
+
     /// <summary>Logs what has changed since the last call.</summary>
     /// <returns>True if a message is held back, and may become due without any further change.</returns>
     private bool LogChanges()
@@ -103,11 +110,7 @@ internal sealed class StatusLogger
         _seen = _replica.Status;
 
         // This comes first, so that no failure below can hide it.
-        if (_seen.IsRemoved)
-        {
-            _onRemoved($"according to an entry up to {_seen.AppliedIndex} of its own log");
-        }
-
+        ReportIfRemoved();
         if (!ReferenceEquals(before, _seen))
         {
             NoteChanges(before, _seen);

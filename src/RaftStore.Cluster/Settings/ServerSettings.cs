@@ -135,11 +135,14 @@ internal sealed record ServerSettings(FlagSet Flags)
             fallback: Minute,
             min: Second,
             max: 500 * Hour,
-            "How long a voter must be gone before a node that has joined with --discover takes its place. Until "
-                + "then, such a node waits as a spare, unless the cluster has fewer voters than its setting "
-                + "'voters'. A spare that is gone for this long is removed. With 'none', nobody is replaced, and "
-                + "--discover adds one more voter, as --join does. Give all nodes the same value."
+            "With --discover: how long a voter must be silent before a spare takes its vote, and a spare before it "
+                + "is removed. A voter that is stopped with SIGTERM hands its vote over at once. With 'none', nobody "
+                + "is replaced or removed, and --discover adds one more voter, as --join does. Give all nodes the "
+                + "same value."
         );
+
+    /// <summary>True if this node joins as a spare, hands its vote over, and comes back after an eviction.</summary>
+    public bool ReplacesVoters => Discover is not null && DeadMemberTimeoutMs is not null && !IsReadReplica;
 
     public bool Rejoins { get; } =
         Flags.Switch(

@@ -28,6 +28,9 @@ internal interface IMemberTransport
     /// <summary>The members as of the last applied entry.</summary>
     Configuration Members { get; }
 
+    /// <summary>Tells whether the node knows a leader.</summary>
+    Func<bool> HasLeader { get; }
+
     /// <summary>
     /// Checks, at the end of a handshake, that no other process runs as this peer. May block; see
     /// <see cref="DuplicateGuard.Admit"/>.
@@ -171,7 +174,8 @@ internal sealed class PeerAcceptor(
             request,
             transport?.Self ?? self,
             transport?.Members,
-            canBootstrap
+            canBootstrap,
+            hasLeader: transport?.HasLeader() == true
         );
         if (response.Refusal != HandshakeRefusal.None || request.Channel != HandshakeChannel.Probe)
         {

@@ -98,9 +98,9 @@ internal sealed class PeerDialer(
                     : address,
                 e
             );
-            if (e is HandshakeException { Refusal: HandshakeRefusal.Removed })
+            if (e is HandshakeException { Refusal: HandshakeRefusal.Removed or HandshakeRefusal.Evicted } refusal)
             {
-                setting.Events.Removed(e.Message);
+                setting.Events.Removed(new Removal(e.Message, refusal.Refusal == HandshakeRefusal.Evicted));
             }
 
             return null;

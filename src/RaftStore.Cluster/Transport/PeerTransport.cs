@@ -90,6 +90,9 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
     /// <inheritdoc/>
     public Configuration Members => _members();
 
+    /// <inheritdoc/>
+    public Func<bool> HasLeader { get; init; } = () => true;
+
     /// <summary>The members as of the last entry in the log.</summary>
     public Configuration Newest => _newest ?? Members;
 
@@ -533,21 +536,23 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
     }
 }
 
+/// <summary>The news that this node was removed from its cluster.</summary>
+/// <param name="Source">How the node has learned of it, for the log.</param>
+/// <param name="IsEviction">True if the leader removed it because it stayed dead; false if an operator did.</param>
+internal sealed record Removal(string Source, bool IsEviction);
+
 /// <summary>The callbacks from the transport to the node.</summary>
 /// <param name="Receive">
 /// Called for each received frame. Returns an error message for an invalid frame, or null.
 /// </param>
 /// <param name="Connected">A channel to a peer is ready to send.</param>
 /// <param name="Lost">A channel to a peer has failed, and its queued frames are lost.</param>
-/// <param name="Removed">
-/// A member reports that this node was removed from the cluster. The callback's argument is a text with the reporting
-/// member's name and the reason.
-/// </param>
+/// <param name="Removed">A member reports that this node was removed from the cluster.</param>
 internal sealed record PeerCallbacks(
     Func<NodeId, PeerChannel, ReadOnlyMemory<byte>, string?> Receive,
     Action<NodeId, PeerChannel> Connected,
     Action<NodeId, PeerChannel> Lost,
-    Action<string> Removed
+    Action<Removal> Removed
 )
 {
     /// <summary>All connections from a member have ended. Must not block.</summary>

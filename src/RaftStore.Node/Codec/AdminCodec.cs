@@ -111,6 +111,7 @@ internal static class AdminCodec
             Zone = update.Placement?.Zone,
             LeaderPriority = update.Placement?.LeaderPriority,
             MakesReadReplica = update.MakesReadReplica,
+            IsStopped = update.IsStopped,
         };
 
     private static AdminAction? ActionOf(AdminRequestRecord record) =>
@@ -142,6 +143,7 @@ internal static class AdminCodec
                     Name = update.Name,
                     Placement = PlacementOf(update),
                     MakesReadReplica = update.MakesReadReplica,
+                    IsStopped = update.IsStopped,
                 }
             ),
             { WantedVoters: >= 1 and <= Configuration.MaxWantedVoters and uint count } => new MembershipAction(

@@ -44,7 +44,6 @@ internal static class WireRecords
             IsCaughtUp = member.IsCaughtUp,
             IsStalled = member.IsStalled,
             IsTooSmall = member.IsTooSmall,
-            SpareWait = (uint)member.SpareWait,
             SnapshotHeldBytes = member.Snapshot?.HeldBytes ?? 0,
             SnapshotBytes = member.Snapshot?.LengthBytes ?? 0,
             LacksLogSpace = !member.Capacity.InLog,
@@ -82,7 +81,7 @@ internal static class WireRecords
 
         List<ClusterMemberView> members = new(records.Length);
 
-        // In an index or a time, -1 means unknown. Zone is the highest value of SpareWait.
+        // In an index or a time, -1 means unknown.
         foreach (MemberStatusRecord record in records)
         {
             bool isValid =
@@ -91,8 +90,7 @@ internal static class WireRecords
                 && IsNumber(record.LastContactMs, min: -1)
                 && IsNumber(record.SnapshotBytes, min: 0)
                 && record.SnapshotHeldBytes >= 0
-                && record.SnapshotHeldBytes <= record.SnapshotBytes
-                && record.SpareWait <= (uint)SpareWait.Zone;
+                && record.SnapshotHeldBytes <= record.SnapshotBytes;
             if (!isValid || record.Member is null || FromRecord(record.Member) is not Member member)
             {
                 return null;
@@ -112,7 +110,6 @@ internal static class WireRecords
                     IsOutgoing = record.IsOutgoing,
                     IsStalled = record.IsStalled,
                     IsTooSmall = record.IsTooSmall,
-                    SpareWait = (SpareWait)record.SpareWait,
                     Snapshot =
                         record.SnapshotBytes > 0
                             ? new SnapshotTransfer(record.SnapshotHeldBytes, record.SnapshotBytes)

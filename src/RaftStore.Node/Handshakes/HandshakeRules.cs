@@ -97,11 +97,13 @@ public static class HandshakeRules
     /// <param name="canBootstrap">
     /// False if this node has no list of initial members yet, and so refuses the bootstrap channel.
     /// </param>
+    /// <param name="hasLeader">True if this node knows a leader, so its cluster has a quorum.</param>
     public static HandshakeResponse Respond(
         HandshakeRequest request,
         PeerIdentity self,
         Configuration? members,
-        bool canBootstrap = true
+        bool canBootstrap = true,
+        bool hasLeader = true
     )
     {
         bool isMalformed =
@@ -152,7 +154,7 @@ public static class HandshakeRules
             return Refuse(self, HandshakeRefusal.Forming, $"{self.Name} is still forming its cluster");
         }
 
-        return RespondToMember(request, self, members);
+        return RespondToMember(request, self, members, hasLeader);
     }
 
     /// <summary>Checks the response to this node's own handshake request.</summary>
@@ -231,7 +233,12 @@ public static class HandshakeRules
             Name = self.Name,
         };
 
-    private static HandshakeResponse RespondToMember(HandshakeRequest request, PeerIdentity self, Configuration members)
+    private static HandshakeResponse RespondToMember(
+        HandshakeRequest request,
+        PeerIdentity self,
+        Configuration members,
+        bool hasLeader
+    )
     {
         if (request.ClusterId != self.Cluster.Value)
         {
@@ -248,6 +255,16 @@ public static class HandshakeRules
         }
 
         NodeId senderId = new(request.SenderId);
+        if (members.Evicted.Contains(senderId))
+        {
+            // Without a quorum, the sender could not join again, and a recovery may need its data where it is.
+            string evicted =
+                $"{request.SenderName} (id {senderId}) stayed dead, and was removed from cluster {self.Cluster}";
+            return hasLeader
+                ? Refuse(self, HandshakeRefusal.Evicted, evicted)
+                : Refuse(self, HandshakeRefusal.Busy, $"{evicted}. It can join again once that has a quorum");
+        }
+
         if (members.WasRemoved(senderId))
         {
             return Refuse(

@@ -121,7 +121,6 @@ internal sealed class ClusterStatusHandler(LoopContext context, PeerRpc rpc, App
                         : null,
                     Capacity = known.Capacity,
                     IsStalled = known.IsStalled,
-                    SpareWait = known.SpareWait,
                 };
             }
         }

@@ -4,12 +4,13 @@ using RaftStore.Node.Messages;
 namespace RaftStore.Node.Membership;
 
 /// <summary>
-/// Publishes this node's zone and leader priority if the cluster configuration has other values. Event loop only.
+/// Publishes this node's zone, its leader priority and whether it is stopping, if the cluster configuration has other
+/// values. Event loop only.
 /// </summary>
 /// <remarks>
-/// The node checks its zone and priority on every tick, because a configuration that looks correct may be replaced by
-/// one with other values. For example, a restarted node may see an old configuration at first. A zone or priority
-/// update from before a restart may also commit after the restart.
+/// The node checks on every tick, because a configuration that looks correct may be replaced by one with other values.
+/// For example, a restarted node may see an old configuration at first. An update from before a restart may also commit
+/// after the restart.
 /// </remarks>
 internal sealed class PlacementPublisher(LoopContext context, AdminRouter router) : LoopComponent
 {
@@ -19,7 +20,9 @@ internal sealed class PlacementPublisher(LoopContext context, AdminRouter router
     public override void Tick()
     {
         NodeOptions own = context.Options;
-        if (context.Core.Configuration.Find(context.Self) is not { } listed || listed.Placement == own.Placement)
+        bool isStopping = own.HandsOverVote && context.Core.IsDraining;
+        Member? listed = context.Core.Configuration.Find(context.Self);
+        if (listed is null || (listed.Placement == own.Placement && listed.IsStopped == isStopping))
         {
             return;
         }
@@ -33,6 +36,7 @@ internal sealed class PlacementPublisher(LoopContext context, AdminRouter router
         MemberUpdate update = new(context.Self, PeerAddress: null, ClientAddress: null, Instance: null)
         {
             Placement = own.Placement,
+            IsStopped = isStopping,
         };
         TaskCompletionSource<AdminOutcome> completion = new();
         _attempt = completion.Task;

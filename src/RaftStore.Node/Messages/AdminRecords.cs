@@ -145,6 +145,10 @@ public sealed record MemberUpdateRecord
     /// <inheritdoc cref="MemberUpdate.MakesReadReplica"/>
     [ProtoMember(8)]
     public bool MakesReadReplica { get; init; }
+
+    /// <inheritdoc cref="MemberUpdate.IsStopped"/>
+    [ProtoMember(9)]
+    public bool? IsStopped { get; init; }
 }
 
 /// <summary>The response to an <see cref="AdminRequestRecord"/>.</summary>

@@ -119,10 +119,6 @@ public sealed record MemberStatusRecord
     /// <inheritdoc cref="ClusterMemberView.IsTooSmall"/>
     [ProtoMember(17)]
     public bool IsTooSmall { get; init; }
-
-    /// <summary>The numeric value of a <see cref="Raft.SpareWait"/>.</summary>
-    [ProtoMember(18)]
-    public uint SpareWait { get; init; }
 }
 
 /// <summary>A <see cref="Raft.Membership.Member"/>.</summary>

@@ -156,6 +156,9 @@ public enum HandshakeRefusal
     /// Another process runs as the sender's member, so the sender's directory is a copy. The sender must stop for good.
     /// </summary>
     Duplicate = 9,
+
+    /// <summary>The sender was removed because it stayed dead, and the cluster has a quorum. It may join again.</summary>
+    Evicted = 10,
 }
 
 /// <summary>

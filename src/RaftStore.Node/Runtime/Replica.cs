@@ -311,8 +311,8 @@ public sealed class Replica
     public void LogCompleted(LogCompletion completion) => _inputs.AddEvent(new LogCompletionInput(completion));
 
     /// <summary>
-    /// Reports that the process is about to stop, so that the leader does not pick this node as its successor. Requests
-    /// are still served.
+    /// Reports that the process is about to stop, so that the leader does not pick this node as its successor, and may
+    /// give its vote to a spare. Requests are still served.
     /// </summary>
     public void Drain() => _inputs.AddEvent(new ShutdownInput());
 

@@ -300,6 +300,9 @@ public sealed partial class RaftNode
     /// </summary>
     public void Drain() => _state.IsDraining = true;
 
+    /// <summary>True once <see cref="Drain"/> has been called.</summary>
+    public bool IsDraining => _state.IsDraining;
+
     /// <summary>
     /// Why this node last stopped leading. The step-down reason is meaningless while this node is the leader.
     /// </summary>
@@ -410,7 +413,7 @@ public sealed partial class RaftNode
                 if (VoteRules.Respond(request, _state))
                 {
                     // Figure 2, rules for followers: granting a vote restarts the election timeout.
-                    _state.Election.Reset();
+                    _state.Election.ResetAfterVote();
                     if (_role.Kind != RaftRole.Follower)
                     {
                         Become(new Follower(_state));

@@ -25,6 +25,9 @@ public sealed class Configuration
     /// </summary>
     public const int MaxWantedVoters = 15;
 
+    /// <summary>How many ids <see cref="Evicted"/> remembers. They are part of every configuration in the log.</summary>
+    public const int MaxEvicted = 256;
+
     private readonly ImmutableArray<NodeId> _ids;
 
     /// <summary>Creates a configuration with voters only, as at bootstrap.</summary>
@@ -102,6 +105,12 @@ public sealed class Configuration
     /// </summary>
     public int WantedVoters { get; }
 
+    /// <summary>
+    /// The last members that the leader removed because they stayed dead, oldest first. Unlike those that an operator
+    /// removed, their nodes may join again.
+    /// </summary>
+    public ImmutableArray<NodeId> Evicted { get; init; } = [];
+
     /// <summary>True during a change of voters, when decisions need two majorities.</summary>
     public bool IsJoint => !OutgoingIds.IsEmpty;
 
@@ -139,33 +148,28 @@ public sealed class Configuration
 
     /// <summary>This configuration plus one learner, which takes the next id.</summary>
     internal Configuration WithLearner(Member learner) =>
-        new(
-            Voters,
-            Outgoing(),
-            [.. Learners, learner with { Id = NextId }],
-            new NodeId(NextId.Value + 1),
-            WantedVoters
-        );
+        Next(Voters, Outgoing(), [.. Learners, learner with { Id = NextId }]);
 
     /// <summary>This configuration without the given learner.</summary>
     internal Configuration WithoutLearner(NodeId id) =>
-        new(Voters, Outgoing(), [.. Learners.Where(learner => learner.Id != id)], NextId, WantedVoters);
+        Next(Voters, Outgoing(), [.. Learners.Where(learner => learner.Id != id)]);
+
+    /// <summary>This configuration without the given learner, which is added to <see cref="Evicted"/>.</summary>
+    internal Configuration Evict(NodeId id) =>
+        new(Voters, Outgoing(), WithoutLearner(id).Learners, NextId, WantedVoters)
+        {
+            Evicted = [.. Evicted.Append(id).TakeLast(MaxEvicted)],
+        };
 
     /// <summary>This configuration with another <see cref="WantedVoters"/>.</summary>
-    internal Configuration WithWantedVoters(int count) => new(Voters, Outgoing(), Learners, NextId, count);
+    internal Configuration WithWantedVoters(int count) => Next(Voters, Outgoing(), Learners, count);
 
     /// <summary>
     /// Returns a copy of this configuration with updated member details, such as names and addresses; ids and voting
     /// status are unchanged.
     /// </summary>
     public Configuration Map(Func<Member, Member> describe) =>
-        new(
-            [.. Voters.Select(describe)],
-            [.. Outgoing().Select(describe)],
-            [.. Learners.Select(describe)],
-            NextId,
-            WantedVoters
-        );
+        Next([.. Voters.Select(describe)], [.. Outgoing().Select(describe)], [.. Learners.Select(describe)]);
 
     /// <summary>This configuration with one member updated.</summary>
     internal Configuration With(Member member) => Map(old => old.Id == member.Id ? member : old);
@@ -178,24 +182,31 @@ public sealed class Configuration
     internal Configuration Enter(IReadOnlyCollection<NodeId> voters)
     {
         Invariant.Check(!IsJoint, $"a change to {voters.Count} voters cannot begin during another change");
-        return new Configuration(
+        return Next(
             [.. Members.Where(member => voters.Contains(member.Id)).Select(AsVoter)],
             [.. Voters],
             [.. Learners.Where(learner => !voters.Contains(learner.Id))],
-            NextId,
             WantedVotersAfter(voters.Count)
         );
     }
 
     /// <summary>
     /// Leaves the joint configuration, which completes a change of voters (thesis §4.3, C_new). After the change,
-    /// decisions need only a majority of the new voters. Old voters that are not among the new voters are removed.
+    /// decisions need only a majority of the new voters. Old voters that are not among the new voters are removed,
+    /// unless they are marked as spares.
     /// </summary>
     internal Configuration Leave()
     {
         Invariant.Check(IsJoint, $"a change of {VoterIds.Length} voters cannot end, because none began");
-        return new Configuration(Voters, [], Learners, NextId, WantedVoters);
+        return Next(Voters, [], [.. Learners, .. Outgoing().Where(member => member.IsSpare)]);
     }
+
+    private Configuration Next(
+        IReadOnlyCollection<Member> voters,
+        IReadOnlyCollection<Member> outgoing,
+        IReadOnlyCollection<Member> learners,
+        int? wantedVoters = null
+    ) => new(voters, outgoing, learners, NextId, wantedVoters ?? WantedVoters) { Evicted = Evicted };
 
     private static Member AsVoter(Member member) =>
         member with

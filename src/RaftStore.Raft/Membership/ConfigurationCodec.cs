@@ -16,11 +16,12 @@ namespace RaftStore.Raft.Membership;
 ///  8  the members in order of their ids, each:
 ///      0  u32  id
 ///      4  u8   1 votes | 2 voted before the change that is under way | 4 auto-promote | 8 read replica (format 2) |
-///              16 spare; 0 for any other learner
+///              16 spare | 32 stopped; 0 for any other learner
 ///      5  u32  id of the member it replaces, or 0
 ///      9  u64  instance, or 0
 ///     17  three texts: name, peer address, client address, each u16 length in bytes | UTF-8
 ///         in format 2: i32 leader priority, then the zone as a text
+///     the rest: u32 ids of the evicted members, at most 256
 /// </code>
 /// The reader checks every byte.
 /// </remarks>
@@ -43,6 +44,7 @@ public static class ConfigurationCodec
     private const byte AutoPromote = 4;
     private const byte ReadReplica = 8;
     private const byte Spare = 16;
+    private const byte Stopped = 32;
 
     private static readonly UTF8Encoding StrictUtf8 = new(
         encoderShouldEmitUTF8Identifier: false,
@@ -72,6 +74,7 @@ public static class ConfigurationCodec
                 | (member.AutoPromote ? AutoPromote : 0)
                 | (member.IsReadReplica ? ReadReplica : 0)
                 | (member.IsSpare ? Spare : 0)
+                | (member.IsStopped ? Stopped : 0)
             );
             BinaryPrimitives.WriteUInt32LittleEndian(record[5..], member.Replaces.Value);
             BinaryPrimitives.WriteUInt64LittleEndian(record[9..], member.Instance);
@@ -85,6 +88,12 @@ public static class ConfigurationCodec
                 target.Advance(sizeof(int));
                 WriteText(target, member.Zone);
             }
+        }
+
+        foreach (NodeId evicted in configuration.Evicted)
+        {
+            BinaryPrimitives.WriteUInt32LittleEndian(target.GetSpan(sizeof(uint)), evicted.Value);
+            target.Advance(sizeof(uint));
         }
 
         return target.WrittenSpan.ToArray();
@@ -140,13 +149,36 @@ public static class ConfigurationCodec
             }
         }
 
-        Configuration? configuration =
-            bytes.IsEmpty && nextId > last ? TryCreate(voters, outgoing, learners, nextId, wanted) : null;
+        List<NodeId> evicted = [];
+        while (
+            evicted.Count < Configuration.MaxEvicted && BinaryPrimitives.TryReadUInt32LittleEndian(bytes, out uint id)
+        )
+        {
+            evicted.Add(new NodeId(id));
+            bytes = bytes[sizeof(uint)..];
+        }
 
-        // Accept only the header that Encode would write for this configuration.
-        return configuration is not null && FormatOf(configuration) == format && WantedVotersOf(configuration) == wanted
-            ? configuration
-            : null;
+        if (!bytes.IsEmpty || nextId <= last)
+        {
+            return null;
+        }
+
+        try
+        {
+            Configuration decoded = new(voters, outgoing, learners, nextId, wanted == 0 ? null : wanted)
+            {
+                Evicted = [.. evicted],
+            };
+
+            // Accept only what Encode could have written.
+            bool isValid =
+                FormatOf(decoded) == format && WantedVotersOf(decoded) == wanted && evicted.All(decoded.WasRemoved);
+            return isValid ? decoded : null;
+        }
+        catch (ArgumentException)
+        {
+            return null;
+        }
     }
 
     private static byte WantedVotersOf(Configuration configuration) =>
@@ -154,24 +186,6 @@ public static class ConfigurationCodec
 
     private static byte FormatOf(Configuration configuration) =>
         configuration.Members.Any(member => member.HasPlacement) ? PlacementFormat : PlainFormat;
-
-    private static Configuration? TryCreate(
-        List<Member> voters,
-        List<Member> outgoing,
-        List<Member> learners,
-        NodeId nextId,
-        byte wanted
-    )
-    {
-        try
-        {
-            return new Configuration(voters, outgoing, learners, nextId, wanted == 0 ? null : wanted);
-        }
-        catch (ArgumentException)
-        {
-            return null;
-        }
-    }
 
     private static bool TryReadMember(
         ref ReadOnlySpan<byte> bytes,
@@ -192,7 +206,7 @@ public static class ConfigurationCodec
         ulong instance = BinaryPrimitives.ReadUInt64LittleEndian(bytes[9..]);
         bytes = bytes[MemberHeaderBytes..];
         if (
-            (flags & ~(Votes | VotedBefore | AutoPromote | ReadReplica | Spare)) != 0
+            (flags & ~(Votes | VotedBefore | AutoPromote | ReadReplica | Spare | Stopped)) != 0
             || !TryReadText(ref bytes, out string? name)
             || !TryReadText(ref bytes, out string? peer)
             || !TryReadText(ref bytes, out string? client)
@@ -207,6 +221,7 @@ public static class ConfigurationCodec
             Instance = instance,
             AutoPromote = (flags & AutoPromote) != 0,
             IsSpare = (flags & Spare) != 0,
+            IsStopped = (flags & Stopped) != 0,
             Replaces = replaces,
             IsReadReplica = (flags & ReadReplica) != 0,
         };

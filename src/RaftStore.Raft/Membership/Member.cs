@@ -27,10 +27,16 @@ public sealed record Member(NodeId Id, string Name, string PeerAddress, string C
     public bool AutoPromote { get; init; }
 
     /// <summary>
-    /// True for a learner that is promoted automatically only to fill a vacancy, or to take a dead voter's place (ADR
-    /// 54).
+    /// True for a learner that votes only if <see cref="VoterLayout"/> chooses it (ADR 54). During a change of voters,
+    /// it also marks a leaving voter that stays as a spare.
     /// </summary>
     public bool IsSpare { get; init; }
+
+    /// <summary>
+    /// True from the moment that the member's process announces its stop, until it runs again. A spare may take its
+    /// vote at once.
+    /// </summary>
+    public bool IsStopped { get; init; }
 
     /// <summary>
     /// The voter that this learner replaces. A single membership change both promotes the learner and removes the
@@ -54,4 +60,8 @@ public sealed record Member(NodeId Id, string Name, string PeerAddress, string C
 
     /// <summary>True if the member has a zone or a leader priority, or is a read replica.</summary>
     public bool HasPlacement => Placement != Placement.None || IsReadReplica;
+
+    /// <summary>True if this member was added in place of another, or has its peer address.</summary>
+    internal bool Succeeds(Member other) =>
+        other.Id != Id && (other.Id == Replaces || other.PeerAddress == PeerAddress);
 }

@@ -75,6 +75,9 @@ public sealed record MemberUpdate(NodeId Id, string? PeerAddress, string? Client
     /// can a learner that will replace a voter.
     /// </summary>
     public bool MakesReadReplica { get; init; }
+
+    /// <summary>The new value of <see cref="Member.IsStopped"/>.</summary>
+    public bool? IsStopped { get; init; }
 }
 
 /// <summary>Whether a membership change has started, or why not.</summary>

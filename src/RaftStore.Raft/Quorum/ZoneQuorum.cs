@@ -13,8 +13,4 @@ public static class ZoneQuorum
     public static bool Survives(IReadOnlyCollection<Member> voters, string zone, Func<NodeId, bool>? isUp = null) =>
         2 * voters.Count(voter => voter.Zone != zone && voter.Zone.Length > 0 && (isUp is null || isUp(voter.Id)))
         > voters.Count;
-
-    /// <summary>True if the new voters survive the loss of every zone whose loss the old voters survive.</summary>
-    internal static bool IsKept(IReadOnlyCollection<Member> before, IReadOnlyCollection<Member> after) =>
-        after.All(voter => voter.Zone.Length == 0 || Survives(after, voter.Zone) || !Survives(before, voter.Zone));
 }

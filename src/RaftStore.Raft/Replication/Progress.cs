@@ -149,6 +149,9 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     /// </summary>
     public long SilentMs { get; set; }
 
+    /// <summary>When the follower will have been healthy for a whole grace period since its last fault.</summary>
+    public long SteadyFromMs { get; set; } = long.MinValue;
+
     /// <summary>A learner's progress towards promotion; null for a voter.</summary>
     public CatchUpTracker? CatchUp { get; set; }
 

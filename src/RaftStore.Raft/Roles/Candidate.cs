@@ -33,7 +33,7 @@ internal sealed class Candidate : Role
     {
         State.RaiseTerm(State.Term + 1);
         State.Vote(State.Id);
-        State.Election.Reset();
+        State.Election.ResetAfterVote();
         _campaign.Request();
     }
 

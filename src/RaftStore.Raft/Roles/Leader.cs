@@ -168,6 +168,10 @@ internal sealed class Leader : Role
             _nextHeartbeatMs = State.NowMs + State.Options.HeartbeatIntervalMs;
             _rounds.Broadcast(HasCommittedInTerm);
             _replicator.AnnounceStall();
+            if (HasCommittedInTerm && _transfer.Target.IsNone && _membership.NextMove() is { } next)
+            {
+                Append(next);
+            }
         }
 
         return this;
@@ -390,7 +394,6 @@ internal sealed class Leader : Role
                     Capacity = follower.Capacity,
                     IsSuspended = _replicator.IsSuspended(follower),
                     IsStalled = follower.IsStalled,
-                    SpareWait = _membership.WaitOf(member),
                 }
             );
         }

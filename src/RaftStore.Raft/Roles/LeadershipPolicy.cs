@@ -5,10 +5,10 @@ using RaftStore.Raft.State;
 namespace RaftStore.Raft.Roles;
 
 /// <summary>
-/// Decides whether another voter should lead, and which one (ADR 33). Leadership moves for three reasons, checked in
-/// this order: the leader is low on disk space or memory, its links are slow, or a healthy voter has a higher priority.
-/// A bad decision cannot break Raft's safety, because the policy only starts ordinary leadership transfers. A leader
-/// whose entries reach no majority steps down instead, which is always safe too.
+/// Decides whether another voter should lead, and which one (ADR 33). Leadership moves for four reasons, checked in
+/// this order: the leader is low on disk space or memory, it waits to hand over its vote, its links are slow, or a
+/// healthy voter has a higher priority. A bad decision cannot break Raft's safety, because the policy only starts
+/// ordinary leadership transfers. A leader whose entries reach no majority steps down instead, which is always safe.
 /// </summary>
 /// <remarks>
 /// Round trips are compared in the current leader's favour: the policy uses a lower bound for the leader, and an upper
@@ -79,11 +79,16 @@ internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
             return Attempt(StepDownReason.NoCapacity, withCapacity);
         }
 
-        // The other two reasons rest on round trips, which change only once per probe round. And do not transfer during
-        // a membership change: its caller would not learn the outcome.
+        // Round trips change only once per probe round. And do not transfer during a membership change: its caller
+        // would not learn the outcome.
         if (!isNewRound || state.Configuration.IsJoint || state.ConfigurationIndex > state.CommitIndex)
         {
             return null;
+        }
+
+        if (state.IsDraining && IsStopped(state.Id) && Best(StepDownReason.Transfer) is { } staying)
+        {
+            return Attempt(StepDownReason.Transfer, staying);
         }
 
         StepDownReason reason =
@@ -101,6 +106,7 @@ internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
         {
             if (
                 state.Configuration.KeepsVote(follower.Id)
+                && !IsStopped(follower.Id)
                 && IsReadyForTransfer(follower)
                 && Qualifies(follower, reason)
                 && (best is null || Rank(follower).CompareTo(Rank(best)) > 0)
@@ -251,6 +257,8 @@ internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
 
     private bool HasBeenHealthyLongEnough(Progress follower) =>
         HealthOf(follower) is { } report && follower.HealthyMs >= report.ReturnDelayMs;
+
+    private bool IsStopped(NodeId id) => state.Configuration.Find(id) is { IsStopped: true };
 
     private int PriorityOf(NodeId id) => state.Configuration.Find(id)?.LeaderPriority ?? 0;
 

@@ -7,8 +7,7 @@ namespace RaftStore.Raft.Roles;
 
 /// <summary>
 /// The leader's side of membership changes (thesis ch. 4). This class validates requests, leaves joint configurations,
-/// promotes learners that have caught up, and replaces dead voters by spares. A spare is a learner that waits for a
-/// free place among the voters.
+/// promotes learners that have caught up, and moves votes between voters and spares as <see cref="VoterLayout"/> says.
 /// </summary>
 /// <remarks>
 /// Every new member starts as a learner. Every change of the voters goes through a joint configuration, and only one
@@ -23,7 +22,12 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
     /// </summary>
     private const long MinSpareSilenceMs = 10_000;
 
-    private readonly SparePolicy _spares = new(state, replicator);
+    /// <summary>
+    /// The instance of an initial member that has become a spare. With 0, an empty directory could claim its id, and
+    /// would have forgotten its votes.
+    /// </summary>
+    private const ulong InitialMemberInstance = ulong.MaxValue;
+
     private long _tickMs = state.NowMs;
 
     // A read replica that the last tick found to be silent for too long; null if there is none.
@@ -129,34 +133,99 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
     public bool IsCaughtUp(Progress follower) =>
         follower.CatchUp is { } catchUp && catchUp.IsDone(state.NowMs) && replicator.IsResponsive(follower);
 
-    /// <summary>Why a member, if it is a spare, has no place among the voters.</summary>
-    public SpareWait WaitOf(Member member) => member.IsSpare ? _spares.FindPlace(member, out _) : SpareWait.None;
+    /// <summary>
+    /// Called at every heartbeat: begins the change to the best voters. Null if they vote already, or if another change
+    /// is in progress.
+    /// </summary>
+    public Configuration? NextMove()
+    {
+        if (!IsSettled || !Current.Learners.Any(learner => learner.IsSpare))
+        {
+            return null;
+        }
+
+        foreach (Member member in Current.Members)
+        {
+            // The silence of a member that has never responded is no fault: it is still starting.
+            Progress? follower = replicator.Find(member.Id);
+            if (FitnessOf(member) <= (follower?.LastContactMs >= 0 ? Fitness.Silent : Fitness.Leaving))
+            {
+                follower?.SteadyFromMs = state.NowMs + (state.Options.DeadMemberTimeoutMs ?? 0);
+            }
+        }
+
+        IEnumerable<Member> ready = Current.Learners.Where(learner =>
+            learner.IsSpare
+            && FitnessOf(learner) >= Fitness.Unsteady
+            && CanAppend(learner.Id)
+            && FindObstacle(learner, force: false) is null
+        );
+        Member[] best = VoterLayout.Best(Current.Voters, ready, Current.WantedVoters, FitnessOf);
+        NodeId[] voters = [.. best.Select(voter => voter.Id)];
+        if (voters.All(Current.IsVoter) || !CanCommit(voters))
+        {
+            return null;
+        }
+
+        NodeId[] replaced = [.. Current.VoterIds.Except(voters)];
+        return Current.Map(member => AfterMove(member, replaced)).Enter(voters);
+    }
+
+    // A replaced voter becomes a spare, unless it has a successor. A successor that an operator has added for it
+    // becomes a spare instead, because promoting it too would give the cluster one voter too many.
+    private Member AfterMove(Member member, NodeId[] replaced)
+    {
+        if (replaced.Contains(member.Id) && !Current.Members.Any(other => other.Succeeds(member)))
+        {
+            return member with
+            {
+                IsSpare = true,
+                AutoPromote = true,
+                Instance = member.Instance == 0 ? InitialMemberInstance : member.Instance,
+            };
+        }
+
+        return replaced.Contains(member.Replaces) && member.AutoPromote ? member with { IsSpare = true } : member;
+    }
+
+    private Fitness FitnessOf(Member member)
+    {
+        if (member.Id == state.Id)
+        {
+            // A stopping leader first transfers leadership, which is quicker than an election. A sole voter cannot.
+            return member.IsStopped && Current.IsSoleVoter(member.Id) ? Fitness.Leaving : Fitness.Leader;
+        }
+
+        Progress follower = replicator[member.Id];
+        bool isLeaving = member.IsStopped || !follower.MayLead;
+        if (!replicator.IsResponsive(follower))
+        {
+            return isLeaving || IsDead(member.Id) ? Fitness.Gone : Fitness.Silent;
+        }
+
+        if (isLeaving)
+        {
+            return Fitness.Leaving;
+        }
+
+        return state.NowMs < follower.SteadyFromMs ? Fitness.Unsteady : Fitness.Steady;
+    }
+
+    // True if a majority of the voters, including this leader, has not heard from a voter or a spare for the grace
+    // period.
+    private bool IsDead(NodeId member) =>
+        state.RoundTrips.IsSilentForMajority(member) && !replicator.IsResponsive(replicator[member]);
 
     private Configuration? NextChangeFor(Member learner)
     {
         if (!learner.IsSpare)
         {
-            return learner.AutoPromote ? Promote(learner, learner.Replaces, force: false).Next : null;
+            return learner.AutoPromote ? Promote(learner, force: false).Next : null;
         }
 
-        if (_spares.IsDead(learner.Id) && replicator[learner.Id].SilentMs >= MinSpareSilenceMs)
-        {
-            return Current.WithoutLearner(learner.Id);
-        }
-
-        if (_spares.FindPlace(learner, out NodeId replaced) != SpareWait.None)
-        {
-            return null;
-        }
-
-        Configuration? next = Promote(learner, replaced, force: false).Next;
-        return next is null || replaced.IsNone ? next : WithSuccessorsAsSpares(replaced, next);
+        bool staysDead = IsDead(learner.Id) && replicator[learner.Id].SilentMs >= MinSpareSilenceMs;
+        return staysDead ? Current.Evict(learner.Id) : null;
     }
-
-    // An operator may have added another learner to replace the same dead voter. That learner becomes a spare, because
-    // promoting it too would give the cluster one voter too many.
-    private static Configuration WithSuccessorsAsSpares(NodeId replaced, Configuration next) =>
-        next.Map(member => member.Replaces == replaced && member.AutoPromote ? member with { IsSpare = true } : member);
 
     private (MembershipStatus Status, Configuration? Next, NodeId Member) Decide(LearnerAddition add)
     {
@@ -182,7 +251,7 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
             // A new machine often gets the name or the address of the one that it replaces, so the filter above skips
             // the member in Replaces. Apart from that, only a spare may reuse a name or an address, and only a dead
             // voter's.
-            if (!isSpare || !Current.IsVoter(member.Id) || !_spares.IsDead(member.Id))
+            if (!isSpare || !Current.IsVoter(member.Id) || !IsDead(member.Id))
             {
                 return (MembershipStatus.NameOrAddressTaken, null, member.Id);
             }
@@ -231,34 +300,40 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
             return (MembershipStatus.NotALearner, null, promote.Id);
         }
 
-        (MembershipStatus status, Configuration? next) = Promote(learner, learner.Replaces, promote.Force);
+        (MembershipStatus status, Configuration? next) = Promote(learner, promote.Force);
         return (status, next, promote.Id);
     }
 
-    private (MembershipStatus Status, Configuration? Next) Promote(Member learner, NodeId replaced, bool force)
+    private (MembershipStatus Status, Configuration? Next) Promote(Member learner, bool force)
+    {
+        if (FindObstacle(learner, force) is { } obstacle)
+        {
+            return (obstacle, null);
+        }
+
+        NodeId[] voters = [.. Current.VoterIds.Where(voter => voter != learner.Replaces), learner.Id];
+        return CanCommit(voters)
+            ? (MembershipStatus.Appended, Current.Enter(voters))
+            : (MembershipStatus.WouldLoseQuorum, null);
+    }
+
+    // Why a learner cannot be promoted now; null if it can.
+    private MembershipStatus? FindObstacle(Member learner, bool force)
     {
         if (!IsCaughtUp(replicator[learner.Id]))
         {
-            return (MembershipStatus.NotCaughtUp, null);
+            return MembershipStatus.NotCaughtUp;
         }
 
         // CanHoldStore returns null while the answer is unknown. The promotion is then pending, not refused for good.
         bool? canHold = state.CanHoldStore(learner.Id);
         if (!force && canHold != true)
         {
-            return (canHold is null ? MembershipStatus.ChangePending : MembershipStatus.TooSmall, null);
+            return canHold is null ? MembershipStatus.ChangePending : MembershipStatus.TooSmall;
         }
 
         // Apart from the memory for the store, a voter needs disk space for its log.
-        if (!force && !replicator[learner.Id].Capacity.InLog)
-        {
-            return (MembershipStatus.TooSmall, null);
-        }
-
-        NodeId[] voters = [.. Current.VoterIds.Where(voter => voter != replaced), learner.Id];
-        return CanCommit(voters)
-            ? (MembershipStatus.Appended, Current.Enter(voters))
-            : (MembershipStatus.WouldLoseQuorum, null);
+        return force || replicator[learner.Id].Capacity.InLog ? null : MembershipStatus.TooSmall;
     }
 
     private (MembershipStatus Status, Configuration? Next, NodeId Member) Decide(MemberRemoval remove)
@@ -338,6 +413,7 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
             IsReadReplica = member.IsReadReplica || update.MakesReadReplica,
             AutoPromote = member.AutoPromote && !update.MakesReadReplica,
             IsSpare = member.IsSpare && !update.MakesReadReplica,
+            IsStopped = update.IsStopped ?? member.IsStopped,
         };
         return updated == member
             ? (MembershipStatus.Unchanged, null, update.Id)

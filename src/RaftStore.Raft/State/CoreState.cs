@@ -169,14 +169,18 @@ internal sealed class CoreState
     public long DroppedMessages { get; set; }
 
     /// <summary>
-    /// True if the disk has completed nothing for the maximum election timeout. A node with a stuck disk neither leads
-    /// nor campaigns, because it could not even persist its vote.
+    /// True if the disk has completed nothing for the maximum election timeout, beyond what its syncs usually take. A
+    /// node with a stuck disk neither leads nor campaigns, because it could not even persist its vote.
     /// </summary>
     public bool IsDiskStuck =>
-        Durability.StalledSinceMs is >= 0 and long since && NowMs - since > Options.MaxElectionTimeoutMs;
+        Durability.StalledSinceMs is >= 0 and long since
+        && NowMs - since > Options.MaxElectionTimeoutMs + Durability.SyncMs;
 
     /// <summary>How many times entries were removed from the log, because of a conflict or a snapshot.</summary>
     public long Truncations { get; private set; }
+
+    /// <summary>How many terms this node has entered since its commit index last advanced.</summary>
+    public long TermsSinceCommit { get; private set; }
 
     /// <summary>Moves to a higher term, in which this node has not voted yet.</summary>
     public void RaiseTerm(long term)
@@ -186,6 +190,7 @@ internal sealed class CoreState
         // If there is still an incumbent, its term ends without a transfer. That delays its return as leader.
         RoundTrips.LeaderFailed(Incumbent);
         Incumbent = NodeId.None;
+        TermsSinceCommit++;
         Persist(new HardState(term, NodeId.None));
     }
 
@@ -241,6 +246,7 @@ internal sealed class CoreState
     {
         if (index > CommitIndex)
         {
+            TermsSinceCommit = 0;
             CommitIndex = Math.Max(CommitIndex, Log.LastBoundary(index, long.MaxValue)?.Index ?? 0);
         }
     }

@@ -36,6 +36,16 @@ internal sealed class ElectionTimer(RaftOptions options, CoreState state)
     }
 
     /// <summary>
+    /// Starts the timeout of an election in which this node has voted, maybe for itself. An election takes two syncs,
+    /// however slow they are. So the second one in a row gets twice the time, the third three times, and so on.
+    /// </summary>
+    public void ResetAfterVote()
+    {
+        _yields = 0;
+        Wait(factor: Math.Max(1, state.TermsSinceCommit));
+    }
+
+    /// <summary>
     /// Postpones this node's campaign by one election timeout, so that another node can campaign first.
     /// </summary>
     /// <returns>False if the node has already postponed its campaign <see cref="MaxYields"/> times in a row.</returns>
@@ -57,6 +67,7 @@ internal sealed class ElectionTimer(RaftOptions options, CoreState state)
     /// <summary>Shortens the running timeout of a node that has just restarted.</summary>
     public void Shorten() => _deadlineMs = state.NowMs + ((_deadlineMs - state.NowMs) / RestartDivisor);
 
-    private void Wait() =>
-        _deadlineMs = state.NowMs + _prng.NextBetween(options.MinElectionTimeoutMs, options.MaxElectionTimeoutMs);
+    private void Wait(long factor = 1) =>
+        _deadlineMs =
+            state.NowMs + (factor * _prng.NextBetween(options.MinElectionTimeoutMs, options.MaxElectionTimeoutMs));
 }

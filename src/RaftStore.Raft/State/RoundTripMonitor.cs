@@ -279,16 +279,16 @@ internal sealed class RoundTripMonitor(CoreState state)
         }
 
         Configuration configuration = state.Configuration;
-        Member[] spares = [.. configuration.Learners.Where(learner => learner.IsSpare)];
-        foreach (Member spare in spares)
+        NodeId[] spares = [.. configuration.Learners.Where(learner => learner.IsSpare).Select(spare => spare.Id)];
+        foreach (NodeId spare in spares)
         {
-            Probe(spare.Id);
+            Probe(spare);
         }
 
         int reachedWithSelf = ReachedVoters + 1;
         if (reachedWithSelf >= Majority.Of(configuration.Voters.Length))
         {
-            _silence.Advance(configuration.Voters.Where(voter => voter.Id != state.Id).Concat(spares), IntervalMs);
+            _silence.Advance(_peers.Select(peer => peer.Id).Concat(spares), IntervalMs);
         }
     }
 

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using RaftStore.Raft.Membership;
 
 namespace RaftStore.Raft.State;
 
@@ -22,16 +21,16 @@ internal sealed class SilenceTracker(CoreState state)
     }
 
     /// <summary>Adds time to the silence of the probed members, and forgets all others.</summary>
-    public void Advance(IEnumerable<Member> probed, long elapsedMs)
+    public void Advance(IEnumerable<NodeId> probed, long elapsedMs)
     {
         SortedList<NodeId, long> silentMs = [];
         SilentMembers = [];
-        foreach (Member member in probed)
+        foreach (NodeId member in probed)
         {
-            silentMs[member.Id] = _silentMs.GetValueOrDefault(member.Id) + elapsedMs;
-            if (silentMs[member.Id] > state.Options.DeadMemberTimeoutMs)
+            silentMs[member] = _silentMs.GetValueOrDefault(member) + elapsedMs;
+            if (silentMs[member] > state.Options.DeadMemberTimeoutMs)
             {
-                SilentMembers = SilentMembers.Add(member.Id);
+                SilentMembers = SilentMembers.Add(member);
             }
         }
 

@@ -26,10 +26,7 @@ internal static class LearnerNotes
             "vacancy" when cluster.Members.Any(member => member.Role == "voter" && member.Name == learner.Name) =>
                 "has the name of a voter, so it can replace only that voter. To use it for any other, empty its directory and give it another --name",
             "vacancy" =>
-                "waits as a spare until a voter has been gone for --dead-member-timeout. For more voters, run kvctl settings set voters=NUMBER",
-            "zone" =>
-                "gets no vote, because the cluster would then not survive the loss of its zone. Start a node in another zone, or run "
-                    + $"kvctl member promote {learner.Name}",
+                "waits as a spare until a voter stops or has been gone for --dead-member-timeout, or until its zone needs a voter. For more voters, run kvctl settings set voters=NUMBER",
             _ => null,
         };
 }

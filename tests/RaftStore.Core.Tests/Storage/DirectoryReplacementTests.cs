@@ -1,4 +1,5 @@
 using RaftStore.Raft;
+using RaftStore.Raft.Membership;
 using RaftStore.Storage.Snapshots;
 using RaftStore.Storage.Tests.Files;
 using RaftStore.Storage.Tests.Snapshots;
@@ -75,33 +76,46 @@ public sealed class DirectoryReplacementTests
 
     // The second crash is a power cut while the next start finishes the work.
     [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public void Erase_CrashAtAnyOperation_LeavesEverythingOrNothing(bool isPowerCut)
+    [InlineData(false, false)]
+    [InlineData(false, true)]
+    [InlineData(true, false)]
+    [InlineData(true, true)]
+    public void Erase_CrashAtAnyOperation_LeavesEverythingInPlaceOrNothing(bool isPowerCut, bool isReadReplica)
     {
-        HashSet<bool> seen = [];
-        for (int first = 1; first <= 20; first++)
+        NodeIdentity identity = DataDirectoryTests.Identity();
+        if (isReadReplica)
         {
-            for (int second = 1; second <= 20; second++)
+            Member[] members = [.. identity.InitialMembers.Members];
+            Member replica = members[1] with { IsReadReplica = true };
+            identity = identity with { InitialMembers = new([members[0]], [], [replica], NodeId.None) };
+        }
+
+        string aside = $"{Root}/{DataDirectory.SetAsideName}";
+        HashSet<bool> seen = [];
+        for (int first = 1; first <= 40; first++)
+        {
+            for (int second = 1; second <= 16; second++)
             {
                 ScriptedDisk disk = new();
-                Make(disk, Root, DataDirectoryTests.Identity());
+                Make(disk, Root, identity);
+                Make(disk, aside, identity with { Cluster = Coming });
                 Random random = new((first * 1000) + second);
                 Crash(disk, first, isPowerCut, random, directory => directory.Erase());
                 Crash(disk, second, isPowerCut: true, random, _ => { });
 
-                bool isErased;
-                using (DataDirectory directory = DataDirectory.Open(disk, Root))
+                using DataDirectory directory = DataDirectory.Open(disk, Root);
+                seen.Add(directory.Identity is null);
+                if (directory.Identity is null && isReadReplica)
                 {
-                    isErased = directory.Identity is null;
+                    Assert.Equal([$"{Root}/LOCK"], disk.Paths);
+                    continue;
                 }
 
-                Assert.True(
-                    isErased
-                        ? disk.Paths.All(path => path == $"{Root}/LOCK")
-                        : Held(disk) == DataDirectoryTests.Identity().Cluster
-                );
-                seen.Add(isErased);
+                // The copy that is kept is a whole data directory, and has replaced the earlier one.
+                using DataDirectory? copy = directory.Identity is null ? DataDirectory.Open(disk, aside) : null;
+                DataDirectory whole = copy ?? directory;
+                Assert.Equal(identity.Cluster, whole.Identity!.Cluster);
+                Assert.NotNull(SnapshotStore.Open(disk, whole.SnapshotPath, identity.Cluster).Latest);
             }
         }
 

@@ -32,6 +32,7 @@ internal sealed class DiscoveringNode : IDisposable
     {
         _launcher = cluster.Launcher;
         Name = name;
+        DataPath = Path.Combine(cluster.Directory, directory ?? name);
         Host = $"127.0.0.{host}";
         PeerAddress = $"{Host}:{peerPort}";
         string client = $"{(certificates is null ? "http" : "https")}://{Host}:{Ports.Next()}";
@@ -41,7 +42,7 @@ internal sealed class DiscoveringNode : IDisposable
             "--name",
             name,
             "--data",
-            Path.Combine(cluster.Directory, directory ?? name),
+            DataPath,
             "--listen",
             client,
             "--peer-listen",
@@ -76,6 +77,11 @@ internal sealed class DiscoveringNode : IDisposable
 
     public string Name { get; }
 
+    public string DataPath { get; }
+
+    /// <summary>Further arguments for the next start.</summary>
+    public string[] Flags { get; set; } = [];
+
     public string Host { get; }
 
     public string PeerAddress { get; }
@@ -90,7 +96,7 @@ internal sealed class DiscoveringNode : IDisposable
     public void Start()
     {
         _server?.Dispose();
-        _server = _launcher.Start(_arguments);
+        _server = _launcher.Start([.. _arguments, .. Flags]);
     }
 
     public void Dispose()

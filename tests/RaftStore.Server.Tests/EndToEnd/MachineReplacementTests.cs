@@ -13,7 +13,7 @@ public sealed class MachineReplacementTests : IDisposable
 {
     private readonly DnsResponder _dns = new();
     private readonly RaftStoreTestCertificates _certificates = new();
-    private readonly LoopbackCluster _cluster = new(size: 0, "--dead-member-timeout", "5s");
+    private readonly LoopbackCluster _cluster = new(size: 0);
     private readonly int _peerPort = Ports.Next();
     private readonly List<DiscoveringNode> _started = [];
 
@@ -21,6 +21,80 @@ public sealed class MachineReplacementTests : IDisposable
     /// The running nodes, oldest first. The array is replaced as a whole, because the writer reads it.
     /// </summary>
     private volatile DiscoveringNode[] _running = [];
+
+    private string _deadMemberTimeout = "5s";
+
+    /// <summary>
+    /// The recipe of <c>docs/members.md</c>: the only gate is <c>/readyz</c>, and the only command is SIGTERM
+    /// (https://github.com/hashicorp/vault/issues/18004). A plus starts a machine in a zone, and a minus stops the
+    /// old ones in its zones together. The grace period never ends, so every vote is handed over.
+    /// </summary>
+    [Theory]
+    [InlineData("+a -a +b -b +c -c")]
+    [InlineData("+c -a +a -b +b -c")]
+    [InlineData("-a +a -b +b -c +c")]
+    [InlineData("+a +b +c -a -b -c")]
+    [InlineData("+a +b +c -abc")]
+    public async Task RollingUpdate_InAnyOrder_LosesNothingAndEndsWithOneVoterInEachZone(string steps)
+    {
+        _deadMemberTimeout = "1h";
+        Dictionary<char, DiscoveringNode> old = "abc".ToDictionary(zone => zone, StartIn);
+        await HasOnlyRunningVotersAsync();
+        await EnableUsersAsync(hosts: 6);
+
+        await KeepsWritesAsync(async () =>
+        {
+            foreach (string step in steps.Split(' '))
+            {
+                if (step[0] == '+')
+                {
+                    DiscoveringNode node = StartIn(step[1]);
+                    await HoldsAsync($"{node.Name} is ready", async () => await node.Http.IsReadyAsync());
+                    continue;
+                }
+
+                DiscoveringNode[] stopping = [.. step[1..].Select(zone => old[zone])];
+                _running = [.. _running.Except(stopping)];
+                await Task.WhenAll(stopping.Select(node => StopAsync(node, isKilled: false)));
+            }
+        });
+
+        await HoldsAsync("the new nodes vote", async () =>
+            (await MembersAsync())
+                .Where(member => member.Text("role") == "voter")
+                .Select(member => member.Text("name"))
+                .Order()
+                .SequenceEqual(["n4", "n5", "n6"])
+        );
+
+        DiscoveringNode StartIn(char zone) =>
+            Start($"n{_started.Count + 1}", host: _started.Count + 1, size: 3, "--zone", $"{zone}");
+    }
+
+    // https://github.com/hashicorp/consul/issues/8118
+    [Fact]
+    public async Task Node_ReturnsAfterItsRemoval_JoinsAgainUnlessAnOperatorRemovedIt()
+    {
+        DiscoveringNode[] nodes = [.. Enumerable.Range(1, 3).Select(host => Start($"n{host}", host, size: 3))];
+        await HasOnlyRunningVotersAsync();
+        await EnableUsersAsync(hosts: 4);
+        Start("n4", host: 4, size: 3);
+        await WaitsAsync("n4");
+        DiscoveringNode slow = nodes[2];
+        _running = [.. _running.Except([slow])];
+        await StopAsync(slow, isKilled: false);
+        await HasOnlyRunningVotersAsync();
+
+        slow.Start();
+
+        await WaitsAsync(slow.Name);
+        Assert.True(File.Exists(Path.Combine(slow.DataPath, "before-rejoin", "identity.json")));
+        await StopAsync(slow, isKilled: true);
+        await SendAsync(HttpMethod.Delete, $"/v1/cluster/members/{slow.Name}", json: null);
+        slow.Start();
+        Assert.Equal(0, await slow.Server.ExitCodeAsync());
+        Assert.Contains("was removed from its cluster", slow.Output);
+    }
 
     [Theory]
     [InlineData(3)]
@@ -34,14 +108,33 @@ public sealed class MachineReplacementTests : IDisposable
 
         await HasOnlyRunningVotersAsync();
         await EnableUsersAsync(hosts: 3 * size);
-        using CancellationTokenSource stop = new();
-        Task<List<string>> writing = WriteAsync(stop.Token);
-        try
+        await KeepsWritesAsync(async () =>
         {
             for (int host = size + 1; host <= 3 * size; host++)
             {
                 await ReplaceOldestAsync(host, size);
             }
+        });
+
+        Assert.Equal(size, (await _running[0].Http.JsonAsync("/v1/cluster/settings"))?.Number("voters"));
+    }
+
+    public void Dispose()
+    {
+        _started.ForEach(node => node.Dispose());
+        _cluster.Dispose();
+        _certificates.Dispose();
+        _dns.Dispose();
+    }
+
+    /// <summary>Writes during the replacements, and reads every acknowledged write afterwards.</summary>
+    private async Task KeepsWritesAsync(Func<Task> replace)
+    {
+        using CancellationTokenSource stop = new();
+        Task<List<string>> writing = WriteAsync(stop.Token);
+        try
+        {
+            await replace();
         }
         finally
         {
@@ -59,18 +152,7 @@ public sealed class MachineReplacementTests : IDisposable
             Assert.Equal(key, read!.Value);
         }
 
-        Assert.Equal(size, (await _running[0].Http.JsonAsync("/v1/cluster/settings"))?.Number("voters"));
-        TestContext.Current.TestOutputHelper?.WriteLine(
-            $"{acknowledged.Count} acknowledged writes survived {2 * size} replacements"
-        );
-    }
-
-    public void Dispose()
-    {
-        _started.ForEach(node => node.Dispose());
-        _cluster.Dispose();
-        _certificates.Dispose();
-        _dns.Dispose();
+        TestContext.Current.TestOutputHelper?.WriteLine($"{acknowledged.Count} acknowledged writes survived");
     }
 
     // The new node takes turns to start first, to start later, to have the old one's name, and to have its address.
@@ -80,10 +162,7 @@ public sealed class MachineReplacementTests : IDisposable
         int turn = (host - size - 1) % 4;
         if (turn == 0)
         {
-            DiscoveringNode spare = Start($"n{host}", host, size);
-            await HoldsAsync($"{spare.Name} waits", async () =>
-                (await MembersAsync()).Any(member => member.Text("name") == spare.Name && IsWaiting(member))
-            );
+            await WaitsAsync(Start($"n{host}", host, size).Name);
         }
 
         _running = _running[1..];
@@ -94,14 +173,12 @@ public sealed class MachineReplacementTests : IDisposable
         }
 
         await HasOnlyRunningVotersAsync();
-        if (turn == 0)
-        {
-            // The replaced machine comes back with its disk.
-            old.Start();
-            Assert.Equal(0, await old.Server.ExitCodeAsync());
-            Assert.Contains("was removed from its cluster", old.Output);
-        }
     }
+
+    private Task WaitsAsync(string spare) =>
+        HoldsAsync($"{spare} waits", async () =>
+            (await MembersAsync()).Any(member => member.Text("name") == spare && IsWaiting(member))
+        );
 
     // The field is absent while the node cannot reach a leader.
     private static bool IsWaiting(JsonElement member) =>
@@ -119,7 +196,7 @@ public sealed class MachineReplacementTests : IDisposable
         Assert.Equal(0, await node.Server.ExitCodeAsync());
     }
 
-    private DiscoveringNode Start(string name, int host, int size)
+    private DiscoveringNode Start(string name, int host, int size, params string[] flags)
     {
         DiscoveringNode node = new(
             _cluster,
@@ -134,6 +211,7 @@ public sealed class MachineReplacementTests : IDisposable
         _started.Add(node);
         _running = [.. _running, node];
         _dns.Show(DiscoveringNode.DnsName, [.. _started.Select(one => one.Host).Distinct()]);
+        node.Flags = ["--dead-member-timeout", _deadMemberTimeout, .. flags];
         node.Start();
         return node;
     }
@@ -148,12 +226,12 @@ public sealed class MachineReplacementTests : IDisposable
 
         await SendAsync(HttpMethod.Put, "/v1/auth/users/root", """{"password":"secret","roles":["root"]}""");
         await SendAsync(HttpMethod.Post, "/v1/auth/enable", json: null);
-
-        Task SendAsync(HttpMethod method, string path, string? json) =>
-            HoldsAsync($"{path} succeeds", async () =>
-                await _running[0].Http.SendJsonAsync(method, path, json) is (200, _)
-            );
     }
+
+    private Task SendAsync(HttpMethod method, string path, string? json) =>
+        HoldsAsync($"{path} succeeds", async () =>
+            await _running[0].Http.SendJsonAsync(method, path, json) is (200, _)
+        );
 
     /// <returns>The keys whose puts were acknowledged.</returns>
     private async Task<List<string>> WriteAsync(CancellationToken stop)

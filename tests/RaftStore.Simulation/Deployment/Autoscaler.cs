@@ -8,6 +8,8 @@ namespace RaftStore.Simulation.Deployment;
 /// </summary>
 internal sealed class Autoscaler(DeployedCluster cluster)
 {
+    private const long TerminationGraceUs = 5_000_000;
+
     private readonly RandomStream _random = new(cluster.World.Seed, "autoscaler");
     private readonly List<NodeId> _deleted = [];
     private int _ordered;
@@ -24,12 +26,16 @@ internal sealed class Autoscaler(DeployedCluster cluster)
             cluster.Nodes.Any(node => node.Machine.Replica?.Status.AppliedConfiguration.WasRemoved(id) == true)
         );
         DeployedNode victim = cluster.Nodes[_random.Below(cluster.Nodes.Count)];
-        if (_deleted.Count < World.Profile.Machines / 2 && victim.Machine.MayRun)
+        if (
+            _deleted.Count < World.Profile.Machines / 2
+            && victim.Machine.MayRun
+            && !_deleted.Contains(victim.Machine.Id)
+        )
         {
             _deleted.Add(victim.Machine.Id);
             World.Coverage.Hit("leader's machine deleted", victim.Machine == World.Leader ? 1 : 0);
             World.Coverage.Hit("second machine deleted before the first was replaced", _deleted.Count - 1);
-            Replace(victim);
+            Delete(victim);
         }
     }
 
@@ -49,8 +55,31 @@ internal sealed class Autoscaler(DeployedCluster cluster)
         }
     }
 
+    /// <summary>Deletes a machine at once, or after SIGTERM. A process that outlasts its grace is killed.</summary>
+    private void Delete(DeployedNode victim)
+    {
+        if (victim.Machine.Replica is null || _random.OneIn(2))
+        {
+            Replace(victim);
+            return;
+        }
+
+        _ordered++;
+        victim.Process!.Terminate(() => Replace(victim));
+        World.Events.After(TerminationGraceUs, () =>
+        {
+            _ordered--;
+            Replace(victim);
+        });
+    }
+
     private void Replace(DeployedNode old)
     {
+        if (!cluster.Nodes.Contains(old))
+        {
+            return;
+        }
+
         cluster.Remove(old, cutsPower: _random.OneIn(2));
         string? name = _random.OneIn(4) ? old.Name : null;
         string? address = _random.OneIn(4) ? old.Address : null;

@@ -46,23 +46,38 @@ internal sealed class HealingInvariants(DeployedCluster cluster)
         }
 
         World.Trace.Print($"{machine.Id} changes the members to {ConfigurationInvariants.Describe(now)}");
-        CheckFailuresSurvived(before, now);
+        SimAssert.That(
+            now.Voters.Length == World.Profile.Machines,
+            $"a cluster of {World.Profile.Machines} changes to {now.Voters.Length} voters"
+        );
         foreach (
             Member leaving in before.Members.Where(member => !now.KeepsVote(member.Id) && !now.IsLearner(member.Id))
         )
         {
-            World.Coverage.Hit(before.IsVoter(leaving.Id) ? "dead voter replaced by a spare" : "dead spare removed");
             int lost = before.VoterIds.Count(voter => voter != leaving.Id && !WereInTouch(voter, leaving.Id));
-            SimAssert.That(
-                lost > 1,
-                $"{leaving.Id} is removed, although only {lost} of the voters lost touch with it for the grace period"
-            );
+            bool isVoter = before.IsVoter(leaving.Id);
+            if (isVoter && leaving.IsStopped)
+            {
+                World.Coverage.Hit("stopping voter replaced by a spare");
+            }
+            else if (lost > 1)
+            {
+                World.Coverage.Hit(isVoter ? "dead voter replaced by a spare" : "dead spare removed");
+            }
+            else
+            {
+                World.Coverage.Hit("vote moved to a better zone");
+                SimAssert.That(
+                    isVoter && ZoneScoreOf(now.Voters) > ZoneScoreOf(before.Voters),
+                    $"{leaving.Id} is replaced or removed, although only {lost} of the voters lost touch with it for the grace period"
+                );
+            }
         }
     }
 
     /// <summary>
     /// What the cluster lacks, in a few words; empty if its members are exactly the machines that exist, the original
-    /// number of them vote, and all have the same state.
+    /// number of them vote, in the best zones, and all have the same state.
     /// </summary>
     public string FindUnsettled()
     {
@@ -85,6 +100,11 @@ internal sealed class HealingInvariants(DeployedCluster cluster)
                 return $"{node} has {ConfigurationInvariants.Describe(members)}, but there are {cluster.Nodes.Count} machines";
             }
 
+            if (SubsetsOf(members.Members, members.Voters.Length).Max(ZoneScoreOf) > ZoneScoreOf(members.Voters))
+            {
+                return $"{node} has {ConfigurationInvariants.Describe(members)}, but other voters would be in better zones";
+            }
+
             first ??= view;
             if (
                 view.AppliedIndex != first.AppliedIndex
@@ -99,23 +119,18 @@ internal sealed class HealingInvariants(DeployedCluster cluster)
         return "";
     }
 
-    private void CheckFailuresSurvived(Configuration before, Configuration now)
+    /// <summary>Surviving the loss of any zone counts more than any number of zones.</summary>
+    private static int ZoneScoreOf(IReadOnlyList<Member> voters)
     {
-        SimAssert.That(
-            now.Voters.Length == World.Profile.Machines,
-            $"a cluster of {World.Profile.Machines} changes to {now.Voters.Length} voters"
-        );
-        foreach (string zone in now.Voters.Select(voter => voter.Zone))
-        {
-            SimAssert.That(
-                Survives(now, zone) || !Survives(before, zone),
-                $"after a replacement, the cluster no longer survives the loss of zone {zone}"
-            );
-        }
-
-        static bool Survives(Configuration members, string zone) =>
-            2 * members.Voters.Count(voter => voter.Zone == zone) < members.Voters.Length;
+        int[] sizes = [.. voters.CountBy(voter => voter.Zone).Select(zone => zone.Value)];
+        return sizes.Length + (2 * sizes.Max() < voters.Count ? voters.Count : 0);
     }
+
+    private static IEnumerable<IReadOnlyList<Member>> SubsetsOf(IReadOnlyList<Member> members, int size) =>
+        Enumerable
+            .Range(0, 1 << members.Count)
+            .Where(bits => int.PopCount(bits) == size)
+            .Select(bits => members.Where((_, at) => (bits & (1 << at)) != 0).ToArray());
 
     private bool WereInTouch(NodeId one, NodeId other)
     {

@@ -137,9 +137,19 @@ internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
             new PeerDirectory(self, _bootstrapper!.AddressesToTry),
             _random
         );
-        _started = new StartedNode(identity, new Replica(options with { Time = Time }, start, Transport), Clock.NowMs);
+        options = options with { Time = Time, HandsOverVote = _settings.ReplacesVoters };
+        _started = new StartedNode(identity, new Replica(options, start, Transport), Clock.NowMs);
         return _started.Replica;
     }
+
+    /// <summary>Does what SIGTERM does, and calls back when the process would exit.</summary>
+    public void Terminate(Action exit) =>
+        Start(async () =>
+        {
+            StartedReplica.Drain();
+            await VoteHandover.WaitAsync(StartedReplica, Transport!.HasConnectionFrom, _settings.MaxElectionTimeoutMs);
+            _cluster.World.Events.After(1, exit);
+        });
 
     /// <summary>Runs async code in this process, as soon as the process runs.</summary>
     public void Start(Func<Task> work) => _scheduler.Post(_ => _scheduler.Start(work), state: null);

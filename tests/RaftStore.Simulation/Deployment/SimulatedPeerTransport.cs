@@ -41,6 +41,8 @@ internal sealed class SimulatedPeerTransport : IPeerTransport, IMemberTransport
 
     public Configuration Members => _process.StartedReplica.Status.AppliedConfiguration;
 
+    public Func<bool> HasLeader => () => !_process.StartedReplica.Status.Leader.IsNone;
+
     private DeployedNode Node => _process.Node;
 
     /// <summary>Opens connections, keeps them alive, and notices their end, for as long as the process runs.</summary>

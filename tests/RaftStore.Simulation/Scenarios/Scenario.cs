@@ -100,7 +100,7 @@ internal sealed record Scenario(
             return false;
         }
 
-        // If machines move between zones, a spare may rightly wait for ever.
+        // The invariants judge a move by the zones, so those must not change meanwhile.
         if (this == Healing && fault == Fault.Zone)
         {
             return false;

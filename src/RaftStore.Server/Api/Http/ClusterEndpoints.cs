@@ -207,8 +207,7 @@ internal sealed class ClusterEndpoints(
             { IsTooSmall: true } => "memory",
             { IsCaughtUp: false } => "catch-up",
             { Member.AutoPromote: false } => "promote",
-            { SpareWait: SpareWait.Vacancy } => "vacancy",
-            { SpareWait: SpareWait.Zone } => "zone",
+            { Member.IsSpare: true } => "vacancy",
             _ => null,
         };
 

@@ -92,6 +92,18 @@ public sealed class HandshakeRulesTests
         Assert.Equal("d:1", request.PeerAddress);
     }
 
+    // https://github.com/hashicorp/consul/issues/8118
+    [Theory]
+    [InlineData(true, HandshakeRefusal.Evicted)]
+    [InlineData(false, HandshakeRefusal.Busy)]
+    public void Request_OfAnEvictedMember_MayJoinAgainOnlyWithAQuorum(bool hasLeader, HandshakeRefusal refusal)
+    {
+        HandshakeRequest request = HandshakeRules.CreateRequest(One, Members.Find(Two.Id)!, PeerChannel.Control);
+        Configuration without = new([Members.Find(Two.Id)!]) { Evicted = [One.Id] };
+
+        Assert.Equal(refusal, HandshakeRules.Respond(request, Two, without, hasLeader: hasLeader).Refusal);
+    }
+
     [Fact]
     public void Request_OfARemovedMember_IsRefusedAsRemoved()
     {

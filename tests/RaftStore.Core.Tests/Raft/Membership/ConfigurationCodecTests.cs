@@ -79,6 +79,24 @@ public sealed class ConfigurationCodecTests
         );
 
     [Fact]
+    public void Encode_StoppedAndEvicted_ReturnsGoldenBytes()
+    {
+        Configuration members = new([new Member(N2, "b", "", "") { IsStopped = true }]) { Evicted = [N1] };
+
+        byte[] bytes = ConfigurationCodec.Encode(members);
+
+        Assert.Equal(
+            "0100010003000000" + "02000000" + "21" + "000000000000000000000000" + "01006200000000" + "01000000",
+            Convert.ToHexString(bytes)
+        );
+        Assert.Equal(bytes, ConfigurationCodec.Encode(ConfigurationCodec.TryDecode(bytes)!));
+
+        // A member cannot have been evicted.
+        bytes[^4] = 2;
+        Assert.Null(ConfigurationCodec.TryDecode(bytes));
+    }
+
+    [Fact]
     public void Encode_SpareAndAVacancy_ReturnsGoldenBytes()
     {
         Configuration waiting = new(

@@ -4,10 +4,10 @@ using RaftStore.Raft.Tests.Cluster;
 namespace RaftStore.Raft.Tests.Roles;
 
 /// <summary>
-/// Spares take the places of dead voters. Without them, replacing machines one by one ends the quorum (hashicorp/consul
-/// issue 3472).
+/// Spares take the places of dead and stopping voters. Without them, replacing machines one by one ends the quorum
+/// (hashicorp/consul issues 3472 and 3611).
 /// </summary>
-public sealed class SparePolicyTests
+public sealed class SpareTests
 {
     private const int Second = 1000;
     private const int GraceMs = 10 * Second;
@@ -29,7 +29,6 @@ public sealed class SparePolicyTests
         Start(3);
         NodeId spare = Add(Spare("s"));
         TestMember dead = isLeader ? Leader : Follower();
-        Assert.Equal(SpareWait.Vacancy, WaitOf(spare));
 
         _cluster.Crash(dead);
 
@@ -98,7 +97,7 @@ public sealed class SparePolicyTests
         Assert.All(added, spare => Assert.True(Members.IsVoter(spare)));
         Assert.Equal(
             (5, 3 + spares),
-            (Members.Members.Length, Members.VoterIds.Count(voter => _cluster[(int)voter.Value].IsUp))
+            (Members.Voters.Length, Members.VoterIds.Count(voter => _cluster[(int)voter.Value].IsUp))
         );
     }
 
@@ -189,18 +188,151 @@ public sealed class SparePolicyTests
         AssertReplaced(dead, Add(successor), voters: 3);
     }
 
-    [Fact]
-    public void Spare_InAnotherVotersZone_LeavesThePlaceToOneInTheRightZone()
+    // Defect: a spare that had filled a vacancy kept its vote, and the cluster no longer survived the loss of its zone.
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Spare_InAnotherVotersZone_VotesUntilOneInTheRightZoneIsReady(bool isRemoved)
     {
         StartInThreeZones();
         TestMember dead = Follower();
         NodeId misplaced = Add(Spare("misplaced") with { Placement = new Placement($"z{Leader.Id}") });
         _cluster.Crash(dead);
-        _cluster.Run(GraceMs + SlackMs);
-        Assert.Equal(SpareWait.Zone, WaitOf(misplaced));
+        if (isRemoved)
+        {
+            Change(new MemberRemoval(dead.Id, Force: false));
+        }
 
-        AssertReplaced(dead, Add(Spare("s") with { Placement = new Placement($"z{dead.Id}") }), voters: 3);
-        Assert.Equal(SpareWait.Vacancy, WaitOf(misplaced));
+        _cluster.Run(GraceMs + SlackMs);
+        Assert.True(Members.IsVoter(misplaced));
+
+        Add(Spare("s") with { Placement = new Placement($"z{dead.Id}") });
+        Assert.Equal(["z1", "z2", "z3"], Members.Voters.Select(voter => voter.Zone).Order());
+        Assert.True(Members.Find(misplaced)!.IsSpare);
+    }
+
+    [Theory]
+    [InlineData(false, false)]
+    [InlineData(false, true)]
+    [InlineData(true, false)]
+    [InlineData(true, true)]
+    public void Voter_Stops_LosesItsVoteWithoutTheGracePeriod(bool isLeader, bool comesLater)
+    {
+        Start(3);
+        NodeId spare = comesLater ? NodeId.None : Add(Spare("s"));
+        TestMember stopping = isLeader ? Leader : Follower();
+
+        Stop(stopping);
+
+        AssertReplaced(stopping, comesLater ? Add(Spare("s")) : spare, voters: 3);
+    }
+
+    [Fact]
+    public void SoleVoter_Stops_HandsOverToo()
+    {
+        Start(1);
+        NodeId spare = Add(Spare("s"));
+        TestMember stopping = Leader;
+
+        Stop(stopping);
+
+        AssertReplaced(stopping, spare, voters: 1);
+    }
+
+    [Fact]
+    public void Voter_KeepsRestarting_GetsItsVoteBackOnlyOnceItIsSteady()
+    {
+        StartInThreeZones();
+        Add(Spare("s") with { Placement = new Placement($"z{Leader.Id}") });
+        TestMember flapping = Follower();
+        for (int restart = 0; restart < 5; restart++)
+        {
+            Stop(flapping);
+            Return(flapping);
+            _cluster.Run(GraceMs - SlackMs);
+            Assert.True(Members.IsLearner(flapping.Id));
+        }
+
+        _cluster.Run(SlackMs + Second);
+        Assert.True(Members.IsVoter(flapping.Id));
+    }
+
+    [Fact]
+    public void Quarantined_NeitherKeepsNorGetsAVote()
+    {
+        Start(3);
+        NodeId unfit = Add(Spare("unfit"));
+        _cluster[(int)unfit.Value].Raft!.ForbidLeading();
+        TestMember quarantined = Follower();
+        _cluster.Run(Second);
+        quarantined.Raft!.ForbidLeading();
+        _cluster.Run(Second);
+        Assert.True(Members.IsVoter(quarantined.Id));
+
+        AssertReplaced(quarantined, Add(Spare("s")), voters: 3);
+    }
+
+    // An empty directory under that name would otherwise get the id of a member whose votes it does not know.
+    [Fact]
+    public void InitialMember_BecomesASpare_CannotBeClaimed()
+    {
+        Start(3);
+        Add(Spare("s"));
+        TestMember stopping = Follower();
+        Stop(stopping);
+
+        MemberUpdate claim = new(stopping.Id, null, null, Instance: 7);
+
+        Assert.Equal(MembershipStatus.ClaimedByAnother, _cluster.Change(Leader, claim).Status);
+    }
+
+    [Fact]
+    public void Evicted_ListsThoseThatStayedDeadButNotAnOperatorsRemovals()
+    {
+        Start(3);
+        NodeId removed = Add(Spare("removed"));
+        Change(new MemberRemoval(removed, Force: false));
+        Add(Spare("s"));
+        TestMember stopping = Follower();
+        Stop(stopping);
+
+        _cluster.Run(GraceMs + SlackMs);
+        Add(Spare("next"));
+
+        Assert.Equal<NodeId>([stopping.Id], Members.Evicted);
+    }
+
+    /// <summary>
+    /// Three voters in three zones, and a spare in the first. An event stops, kills or restarts one of them, unless
+    /// that would end the quorum. A kill's grace period may end before the next event, or not.
+    /// </summary>
+    [Theory]
+    [InlineData(Second)]
+    [InlineData(GraceMs + Second)]
+    public void Events_EverySequenceOfThree_SettlesInABestLayout(int pauseMs)
+    {
+        const int Events = 8;
+        for (int sequence = 0; sequence < Events * Events * Events; sequence++)
+        {
+            StartInThreeZones();
+            Add(Spare("s") with { Placement = new Placement("z1") });
+            int[] events = [sequence % Events, sequence / Events % Events, sequence / Events / Events];
+            if (!events.All(one => TryCause(_cluster[1 + (one / 2)], isKill: one % 2 == 0, pauseMs)))
+            {
+                continue;
+            }
+
+            // A new voter must see a silence for itself, which may take a second grace period.
+            _cluster.Run((2 * GraceMs) + SlackMs);
+            Member[] running = [.. Members.Members.Where(member => _cluster[(int)member.Id.Value].IsUp)];
+            Member[] voting = [.. running.Where(member => Members.IsVoter(member.Id))];
+            Assert.Equal((3, 3), Sizes());
+            Assert.True(
+                voting.Length == Math.Min(3, running.Length)
+                    && voting.DistinctBy(one => one.Zone).Count() == running.DistinctBy(one => one.Zone).Count(),
+                $"after the events {string.Join(' ', events)}, the voters are {string.Join(' ', Members.VoterIds)}"
+            );
+        }
     }
 
     [Theory]
@@ -222,14 +354,14 @@ public sealed class SparePolicyTests
     }
 
     [Fact]
-    public void Vacancies_InThreeZones_GiveNoZoneAMajority()
+    public void Vacancies_InThreeZones_AreFilledFirstAndEvenedOutLater()
     {
         StartInThreeZones();
         Add(Spare("first") with { Placement = new Placement("z1") });
-        NodeId crowding = Add(Spare("second") with { Placement = new Placement("z1") });
+        Add(Spare("second") with { Placement = new Placement("z1") });
 
         Change(new WantedVotersChange(5));
-        Assert.Equal(SpareWait.Zone, WaitOf(crowding));
+        Assert.Equal((5, 5), Sizes());
         Add(Spare("third") with { Placement = new Placement("z2") });
 
         Assert.Equal(["z1", "z1", "z2", "z2", "z3"], Members.Voters.Select(voter => voter.Zone).Order());
@@ -250,7 +382,7 @@ public sealed class SparePolicyTests
 
         _cluster.Run(SlackMs);
         AssertReplaced(dead, spare, voters: 3);
-        Assert.Equal(SpareWait.Vacancy, WaitOf(late));
+        Assert.True(Members.Find(late)!.IsSpare);
     }
 
     [Fact]
@@ -337,14 +469,57 @@ public sealed class SparePolicyTests
         return result.Member;
     }
 
-    private SpareWait WaitOf(NodeId spare) => Leader.Raft!.Progress.Single(member => member.Id == spare).SpareWait;
+    // As a node does on SIGTERM.
+    private void Stop(TestMember member)
+    {
+        member.Raft!.Drain();
+        Change(new MemberUpdate(member.Id, null, null, null) { IsStopped = true });
+        _cluster.Run(Second);
+        _cluster.Crash(member);
+    }
+
+    private void Return(TestMember member)
+    {
+        _cluster.Restart(member);
+        if (Members.Find(member.Id) is { IsStopped: true })
+        {
+            Change(new MemberUpdate(member.Id, null, null, null) { IsStopped = false });
+        }
+    }
+
+    /// <returns>False if the event is impossible, or repeats another.</returns>
+    private bool TryCause(TestMember member, bool isKill, int pauseMs)
+    {
+        int runningVoters = Members.VoterIds.Count(voter => _cluster[(int)voter.Value].IsUp);
+        bool isImpossible = member.IsUp ? Members.IsVoter(member.Id) && runningVoters < 3 : isKill;
+        if (isImpossible || !Members.IsMember(member.Id))
+        {
+            return false;
+        }
+
+        if (!member.IsUp)
+        {
+            Return(member);
+        }
+        else if (isKill)
+        {
+            _cluster.Crash(member);
+        }
+        else
+        {
+            Stop(member);
+        }
+
+        _cluster.Run(pauseMs);
+        return true;
+    }
 
     private (int Voters, int Wanted) Sizes() => (Members.Voters.Length, Members.WantedVoters);
 
     private void AssertReplaced(TestMember dead, NodeId spare, int voters)
     {
         _cluster.Run(Second);
-        Assert.Equal((true, true), (Members.WasRemoved(dead.Id), Members.IsVoter(spare)));
+        Assert.Equal((false, true), (Members.IsVoter(dead.Id), Members.IsVoter(spare)));
         Assert.Equal((voters, voters), Sizes());
     }
 }
