@@ -1,5 +1,3 @@
-using RaftStore.Kv.Mvcc;
-
 namespace RaftStore.Kv;
 
 /// <summary>
@@ -49,27 +47,6 @@ internal sealed class CostMeter
     {
         Used += cost;
         _sliceUsed += cost;
-    }
-
-    /// <summary>Charges for deleting a range: by the number of its keys, or by their length if that is more.</summary>
-    internal void ChargeDelete(VersionStore store, in KvRange range)
-    {
-        long count = store.CountLive(range);
-        long cost = DeleteCost * count;
-        long bytes = 0;
-        IndexCursor at = store.Index.Seek(range.Start.Span);
-
-        // Stop once the request is too costly, so that the limit bounds this work too.
-        for (long measured = 0; measured < count && Used + cost <= Limit; measured++)
-        {
-            at = at.SkipDead(ChangeId.Latest, direction: 1)!.Value;
-            store.Index.PrefetchAfter(at);
-            bytes += store[at.Slot.Address].Key.Length;
-            cost = Math.Max(cost, bytes / KeyBytesPerCost);
-            at = at.Next;
-        }
-
-        Charge(cost);
     }
 
     /// <summary>

@@ -119,7 +119,7 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
         // A transaction has already paid for its range deletes.
         if (!entry.HasCheckedQuota)
         {
-            entry.Meter.ChargeDelete(state.Versions, range);
+            state.Versions.ChargeDelete(range, entry.Meter);
         }
 
         if (entry.Meter.IsExceeded)

@@ -164,7 +164,7 @@ internal sealed class TransactionCost(
         // Overlapping deletes are merged, because a key is deleted only once.
         foreach (KvRange range in new RangeSet(deleted).Within(KvRange.From(default)))
         {
-            meter.ChargeDelete(store, range);
+            store.ChargeDelete(range, meter);
             yield return null;
         }
     }

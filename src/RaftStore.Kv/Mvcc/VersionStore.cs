@@ -224,6 +224,27 @@ internal sealed class VersionStore : IDisposable
         return end.Rank().LiveKeys - Index.Seek(range.Start.Span).Rank().LiveKeys;
     }
 
+    /// <summary>Charges for deleting a range: by the number of its keys, or by their length if that is more.</summary>
+    internal void ChargeDelete(in KvRange range, CostMeter meter)
+    {
+        long count = CountLive(range);
+        long cost = CostMeter.DeleteCost * count;
+        long bytes = 0;
+        IndexCursor at = Index.Seek(range.Start.Span);
+
+        // Stop once the request is too costly, so that the limit bounds this work too.
+        for (long measured = 0; measured < count && meter.Used + cost <= meter.Limit; measured++)
+        {
+            at = at.SkipDead(ChangeId.Latest, direction: 1)!.Value;
+            Index.PrefetchAfter(at);
+            bytes += this[at.Slot.Address].Key.Length;
+            cost = Math.Max(cost, bytes / CostMeter.KeyBytesPerCost);
+            at = at.Next;
+        }
+
+        meter.Charge(cost);
+    }
+
     /// <summary>
     /// Finishes loading a snapshot. The loader appended the events in key order, so this method sorts them by revision.
     /// </summary>

@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using RaftStore.Node.Runtime;
 using RaftStore.Node.Threads;
+using RaftStore.Server.Overload;
 
 namespace RaftStore.Server.Connections;
 

@@ -3,6 +3,7 @@ using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http.Features;
 using RaftStore.Cluster.Limits;
 using RaftStore.Cluster.Overload;
+using RaftStore.Server.Overload;
 
 namespace RaftStore.Server.Connections;
 

@@ -2,7 +2,6 @@ using System.Runtime.CompilerServices;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http.Features;
 using RaftStore.Cluster.Overload;
-using RaftStore.Server.Connections;
 
 namespace RaftStore.Server.Overload;
 

@@ -86,8 +86,8 @@ public sealed class DirectoryReplacementTests
         if (isReadReplica)
         {
             Member[] members = [.. identity.InitialMembers.Members];
-            Member replica = members[1] with { IsReadReplica = true };
-            identity = identity with { InitialMembers = new([members[0]], [], [replica], NodeId.None) };
+            Member replica = members[1] with { IsReadReplica = true, Instance = 7 };
+            identity = identity with { InitialMembers = new([members[0]], [], [replica], NodeId.None), Instance = 7 };
         }
 
         string aside = $"{Root}/{DataDirectory.SetAsideName}";

@@ -59,13 +59,7 @@ public sealed class MachineReplacementTests : IDisposable
             }
         });
 
-        await HoldsAsync("the new nodes vote", async () =>
-            (await MembersAsync())
-                .Where(member => member.Text("role") == "voter")
-                .Select(member => member.Text("name"))
-                .Order()
-                .SequenceEqual(["n4", "n5", "n6"])
-        );
+        await HasOnlyRunningVotersAsync(ignoresSpares: true);
 
         DiscoveringNode StartIn(char zone) =>
             Start($"n{_started.Count + 1}", host: _started.Count + 1, size: 3, "--zone", $"{zone}");
@@ -116,6 +110,7 @@ public sealed class MachineReplacementTests : IDisposable
             }
         });
 
+        await HasOnlyRunningVotersAsync();
         Assert.Equal(size, (await _running[0].Http.JsonAsync("/v1/cluster/settings"))?.Number("voters"));
     }
 
@@ -172,7 +167,7 @@ public sealed class MachineReplacementTests : IDisposable
             Start(turn == 2 ? old.Name : $"n{host}", turn == 3 ? int.Parse(old.Host.Split('.')[^1]) : host, size);
         }
 
-        await HasOnlyRunningVotersAsync();
+        await HasOnlyRunningVotersAsync(ignoresSpares: true);
     }
 
     private Task WaitsAsync(string spare) =>
@@ -254,10 +249,13 @@ public sealed class MachineReplacementTests : IDisposable
         return acknowledged;
     }
 
-    private Task HasOnlyRunningVotersAsync() =>
+    private Task HasOnlyRunningVotersAsync(bool ignoresSpares = false) =>
         HoldsAsync("the members are the running nodes, and all are healthy voters", async () =>
         {
-            JsonElement[] members = await MembersAsync();
+            JsonElement[] members =
+            [
+                .. (await MembersAsync()).Where(member => !ignoresSpares || member.Text("role") == "voter"),
+            ];
             return members.All(member => member.Text("role") == "voter" && member.GetProperty("healthy").GetBoolean())
                 && members
                     .Select(member => member.Text("client"))

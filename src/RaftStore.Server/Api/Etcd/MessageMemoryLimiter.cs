@@ -5,7 +5,6 @@ using Grpc.Core;
 using Microsoft.AspNetCore.Http.Features;
 using RaftStore.Cluster.Overload;
 using RaftStore.Etcd;
-using RaftStore.Server.Connections;
 using RaftStore.Server.Overload;
 using RaftStore.Server.Requests;
 

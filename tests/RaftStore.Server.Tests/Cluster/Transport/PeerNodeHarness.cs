@@ -201,7 +201,7 @@ internal sealed class PeerNodeHarness : IDisposable
                 },
                 (peer, channel) => Events.Enqueue(("connected", peer, channel)),
                 (peer, channel) => Events.Enqueue(("lost", peer, channel)),
-                Removals.Enqueue
+                removal => Removals.Enqueue(removal.Source)
             )
             {
                 Disconnected = peer => Events.Enqueue(("disconnected", peer, default)),

@@ -1,4 +1,4 @@
-namespace RaftStore.Server.Connections;
+namespace RaftStore.Server.Overload;
 
 /// <summary>Wraps one of Kestrel's readers, and passes on every call that a subclass does not override.</summary>
 internal abstract class DelegatingPipeReader(PipeReader inner) : PipeReader
