@@ -10,7 +10,7 @@ namespace RaftStore.Services.Auth;
 /// <summary>
 /// Keeps the replicated copy of each issuer's keys up to date (ADR 56). The leader asks regularly, so that a withdrawn
 /// key stops working. Any node asks when it sees a signature that it cannot verify, so that a new key works with its
-/// first token. Only a change is written to the log. Thread-safe.
+/// first token. No single response withdraws a key. Only a change is written to the log. Thread-safe.
 /// </summary>
 internal sealed partial class IssuerKeys(
     ReplicaHost host,
@@ -21,7 +21,7 @@ internal sealed partial class IssuerKeys(
 )
 {
     /// <summary>
-    /// How often the leader asks, in milliseconds. A withdrawn key works for at most about this long.
+    /// How often the leader asks, in milliseconds. A withdrawn key works for at most about twice this long.
     /// </summary>
     public const int RefreshMs = 60_000;
 
@@ -30,6 +30,12 @@ internal sealed partial class IssuerKeys(
     /// new key is still found soon.
     /// </summary>
     public const int SearchMs = 1000;
+
+    /// <summary>
+    /// How long all responses must lack a key before it is dropped, in milliseconds. Two refreshes in a row span this,
+    /// but a burst of searches does not.
+    /// </summary>
+    private const int WithdrawalMs = RefreshMs / 2;
 
     private static readonly Problem NotStored = new(
         ProblemType.NotReady,
@@ -51,16 +57,20 @@ internal sealed partial class IssuerKeys(
             ? failure.Message
             : null;
 
-    /// <summary>Refreshes all issuers whenever this node leads. Runs until cancelled.</summary>
+    /// <summary>
+    /// Refreshes all issuers whenever this node leads. Any node that has missed a key asks again too, so that a change
+    /// of the leader does not delay a withdrawal. Runs until cancelled.
+    /// </summary>
     public async Task RunAsync(CancellationToken stoppingToken)
     {
         while (true)
         {
             await host.DelayAsync(RefreshMs, stoppingToken);
-            if (host.StartedReplica.Status.Role == RaftRole.Leader && permissions.Rules is { } rules)
-            {
-                await Task.WhenAll(rules.Issuers.Select(issuer => RefreshAsync(issuer.Name)));
-            }
+            bool isLeader = host.StartedReplica.Status.Role == RaftRole.Leader;
+            IEnumerable<AuthIssuer> due = (permissions.Rules?.Issuers ?? []).Where(issuer =>
+                isLeader || StateOf(issuer.Name).MissingSinceMs.Count > 0
+            );
+            await Task.WhenAll(due.Select(issuer => RefreshAsync(issuer.Name)));
         }
     }
 
@@ -170,13 +180,9 @@ internal sealed partial class IssuerKeys(
         try
         {
             AuthIssuer fetched = await Discovery.FetchAsync(transport, issuer);
-            Report(
-                state,
-                fetched.Keys.Count > 0
-                    ? null
-                    : $"The issuer {issuer.Name} publishes no key for RS, PS or ES algorithms."
-            );
-            return fetched;
+            string[] keys = KeepUntilWithdrawn(issuer.Keys, fetched.Keys, state);
+            Report(state, failure: null);
+            return fetched with { Keys = keys };
         }
         catch (Exception failure)
         {
@@ -189,6 +195,24 @@ internal sealed partial class IssuerKeys(
             Report(state, $"The keys of the issuer {issuer.Name} cannot be fetched: {failure.Message}.");
             return null;
         }
+    }
+
+    /// <summary>Returns the published keys, and those stored ones that have not been missing for long.</summary>
+    /// <exception cref="IssuerException">No key is usable, or the keys are too many.</exception>
+    private string[] KeepUntilWithdrawn(IEnumerable<string> stored, IReadOnlyList<string> published, FetchState state)
+    {
+        if (published.Count == 0)
+        {
+            throw new IssuerException("it publishes no key for RS, PS or ES algorithms");
+        }
+
+        long nowMs = host.Clock.NowMs;
+        Dictionary<string, long> missingSinceMs = stored
+            .Except(published)
+            .ToDictionary(key => key, key => state.MissingSinceMs.GetValueOrDefault(key, nowMs));
+        state.MissingSinceMs = missingSinceMs;
+        IEnumerable<string> kept = missingSinceMs.Keys.Where(key => nowMs - missingSinceMs[key] < WithdrawalMs);
+        return JwkSet.Normalize(published.Concat(kept));
     }
 
     private void Report(FetchState state, string? failure)
@@ -218,6 +242,9 @@ internal sealed partial class IssuerKeys(
 
         /// <summary>Why its result could not be stored, or null.</summary>
         public Problem? Unstored { get; set; }
+
+        /// <summary>The stored keys that the last response lacked, and since when all responses have.</summary>
+        public Dictionary<string, long> MissingSinceMs { get; set; } = [];
 
         public FetchFailure? Failure { get; set; }
     }

@@ -45,10 +45,14 @@ internal static class JwkSet
             throw new IssuerException("the key set is not a JSON object with the list \"keys\"");
         }
 
-        string[] keys =
-        [
-            .. listed.EnumerateArray().Where(IsUsable).Select(PublicPartOf).Distinct().Order(StringComparer.Ordinal),
-        ];
+        return Normalize(listed.EnumerateArray().Where(IsUsable).Select(PublicPartOf));
+    }
+
+    /// <summary>Puts keys into the order in which they are stored, each once.</summary>
+    /// <exception cref="IssuerException">They take more than <see cref="MaxBytes"/>.</exception>
+    public static string[] Normalize(IEnumerable<string> unordered)
+    {
+        string[] keys = [.. unordered.Distinct().Order(StringComparer.Ordinal)];
         if (keys.Sum(key => sizeof(long) + Encoding.UTF8.GetByteCount(key)) > MaxBytes)
         {
             throw new IssuerException($"the key set has {keys.Length} keys, which take more than {MaxBytes >> 10} KiB");

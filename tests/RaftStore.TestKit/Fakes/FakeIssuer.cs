@@ -35,6 +35,9 @@ public sealed class FakeIssuer : IDisposable
     /// <summary>True while it responds to no request.</summary>
     public bool IsDown { get; set; }
 
+    /// <summary>What it publishes in place of <see cref="KeySet"/>; null for that.</summary>
+    public string? OddKeySet { get; set; }
+
     /// <summary>How often its keys were asked for.</summary>
     public int Fetches { get; private set; }
 
@@ -63,7 +66,7 @@ public sealed class FakeIssuer : IDisposable
         }
 
         return isForKeys
-            ? KeySet
+            ? OddKeySet ?? KeySet
             : $$"""
                 {"issuer":"{{Url}}","jwks_uri":"{{Url}}/keys","authorization_endpoint":"{{Url}}/authorize","token_endpoint":"{{Url}}/token"}
                 """;

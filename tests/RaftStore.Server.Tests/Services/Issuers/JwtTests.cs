@@ -176,10 +176,57 @@ public sealed class JwtTests : IDisposable
             _issuer.Rotate();
             _issuer.WithdrawOldKeys();
 
-            await _cluster.DelayAsync(TimeSpan.FromMilliseconds(IssuerKeys.RefreshMs + 1000));
+            await _cluster.DelayAsync(TimeSpan.FromMilliseconds((2 * IssuerKeys.RefreshMs) + 1000));
 
             Assert.Equal(401, await StatusAsync(_http, old, Put, "1"));
             Assert.Equal(StatusCode.Unavailable, (await Assert.ThrowsAsync<RpcException>(watch.ReadAsync)).StatusCode);
+            Assert.Equal(200, await StatusAsync(_http, Sign("ada"), Put, "1"));
+        });
+
+    // Source: https://github.com/zitadel/zitadel/issues/7714 and https://github.com/zitadel/zitadel/issues/7206.
+    [Theory]
+    [InlineData("""{"keys":[]}""", 3)]
+    [InlineData("""{"keys":[{"kty":"oct","k":"c2VjcmV0"}]}""", 3)]
+    [InlineData(null, 1)]
+    public void KeySet_OddAndThenTheIssuerIsDown_WithdrawsNoKey(string? odd, int responses) =>
+        Run(async () =>
+        {
+            using FakeIssuer stranger = new();
+            await PublishAsync(odd ?? stranger.KeySet, responses);
+            _issuer.IsDown = true;
+
+            await _cluster.DelayAsync(TimeSpan.FromMilliseconds(3 * IssuerKeys.RefreshMs));
+
+            Assert.Equal(200, await StatusAsync(_http, Sign("ada"), Put, "1"));
+        });
+
+    [Fact]
+    public void Key_MissingFromEveryOtherResponse_IsKept() =>
+        Run(async () =>
+        {
+            using FakeIssuer stranger = new();
+            await PublishAsync(stranger.KeySet, responses: 1);
+            await PublishAsync(_issuer.KeySet, responses: 1);
+            await PublishAsync(stranger.KeySet, responses: 1);
+            _issuer.IsDown = true;
+
+            Assert.Equal(200, await StatusAsync(_http, Sign("ada"), Put, "1"));
+        });
+
+    [Fact]
+    public void Key_MissingWhileForgedTokensCauseSearches_IsKept() =>
+        Run(async () =>
+        {
+            using FakeIssuer stranger = new();
+            using FakeIssuer forger = new();
+            _issuer.OddKeySet = stranger.KeySet;
+            for (int i = 0; i < 5; i++)
+            {
+                Assert.Equal(401, await StatusAsync(_http, forger.Sign("ada", DateTimeOffset.MaxValue), Put, "1"));
+            }
+
+            _issuer.IsDown = true;
+
             Assert.Equal(200, await StatusAsync(_http, Sign("ada"), Put, "1"));
         });
 
@@ -352,6 +399,19 @@ public sealed class JwtTests : IDisposable
 
     private string Sign(string subject, Action<JsonObject, JsonObject>? change = null, int seconds = 3600) =>
         _issuer.Sign(subject, _cluster.TimeOfDay.AddSeconds(seconds), change);
+
+    /// <summary>Lets the issuer answer the next regular fetches with a key set.</summary>
+    private async Task PublishAsync(string keySet, int responses)
+    {
+        int wanted = _issuer.Fetches + responses;
+        _issuer.OddKeySet = keySet;
+        while (_issuer.Fetches < wanted)
+        {
+            await _cluster.DelayAsync(TimeSpan.FromSeconds(1));
+        }
+
+        await _cluster.DelayAsync(TimeSpan.FromSeconds(1));
+    }
 
     private Task<JsonObject> AddIssuerAsync(string rules, string audience) =>
         _accounts.AsRootAsync("POST /v1/auth/access", AccessWith(rules, audience));
