@@ -128,6 +128,9 @@ public sealed class BackupArchive : IDisposable
     /// <summary>Identifies the key that encrypts new files; null without encryption.</summary>
     public string? KeyId => _keys?.Id;
 
+    /// <summary>Identifies all keys that this archive has read; empty without encryption.</summary>
+    public IEnumerable<string> KeyIds => _keys?.Ids ?? [];
+
     /// <summary>Parses a cluster id of sixteen hexadecimal digits; null if the text is something else.</summary>
     public static ClusterId? ParseCluster(string text) =>
         ulong.TryParse(text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out ulong id)

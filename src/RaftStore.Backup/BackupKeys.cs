@@ -35,6 +35,9 @@ public sealed class BackupKeys
     /// <summary>The id of the key that encrypts new files, as eight hexadecimal digits.</summary>
     public string Id => _secrets[0].Id;
 
+    /// <summary>The ids of all keys, in the order of the file.</summary>
+    public IEnumerable<string> Ids => _secrets.Select(secret => secret.Id);
+
     private static ReadOnlySpan<byte> Magic => "RSBKENC1"u8;
 
     /// <summary>Reads a <see cref="KeyFile"/>.</summary>

@@ -124,9 +124,20 @@ public sealed record NodeStatus(
 /// <summary>The ids of the keys on a node's disk. An id has eight hexadecimal digits.</summary>
 /// <param name="Current">The key that encrypts new data.</param>
 /// <param name="Old">
-/// The other keys that some file still needs, with <c>none</c> for plaintext; absent if the disk does not respond.
+/// The other keys that some file still needs, with <c>none</c> for plaintext and <c>unknown</c> for a snapshot with a
+/// damaged header; absent if the disk does not respond.
 /// </param>
-public sealed record DataKeyStatus(string Current, IReadOnlyList<string>? Old = null);
+public sealed record DataKeyStatus(string Current, IReadOnlyList<string>? Old = null)
+{
+    /// <summary>The keys that the disk needs, but that the key file lacks now; absent if there are none.</summary>
+    public IReadOnlyList<string>? Missing { get; init; }
+
+    /// <summary>The key file's first key, which the next start will use; absent if it is in use already.</summary>
+    public string? Next { get; init; }
+
+    /// <summary>True if the backups need a key of the file other than its first; otherwise absent.</summary>
+    public bool? BackupsNeedOld { get; init; }
+}
 
 /// <summary>Two processes that run as the same member, from copies of one data directory.</summary>
 /// <param name="Name">The member's name.</param>

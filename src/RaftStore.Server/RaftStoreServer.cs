@@ -6,6 +6,7 @@ using RaftStore.Cluster.Tls;
 using RaftStore.Node;
 using RaftStore.Server.Hosting;
 using RaftStore.Services.Backup;
+using RaftStore.Services.Health;
 using RaftStore.Services.Limits;
 using RaftStore.Storage.Files;
 
@@ -62,6 +63,11 @@ public sealed class RaftStoreServer : IAsyncDisposable
         }
 
         _host.Observer = Services.GetService<INodeObserver>();
+        if (settings.BackupTarget is not null)
+        {
+            _host.FindBootstrapObstacle = new EarlierBackupFinder(_host, settings, _log).FindObstacle;
+        }
+
         _node = Services.GetRequiredService<NodeService>();
     }
 
@@ -269,12 +275,17 @@ public sealed class RaftStoreServer : IAsyncDisposable
         }
     }
 
-    /// <summary>Starts the background jobs, once the node has caught up.</summary>
+    /// <summary>Starts the background jobs, most of them once the node has caught up.</summary>
     private async Task StartJobsAsync()
     {
         NodeQuota quota = Services.GetRequiredService<NodeQuota>();
         BackupScheduler? backups = Services.GetService<BackupScheduler>();
         IssuerKeys issuers = Services.GetRequiredService<IssuerKeys>();
+        if (Services.GetService<KeyFileMonitor>() is { } keyFiles)
+        {
+            Supervisor.Start(Job.KeyFileCheck, () => keyFiles.RunAsync(Stopping));
+        }
+
         await _node.CatchUpAsync(Stopping);
         backups?.Start();
         Supervisor.Start(Job.Quota, () => quota.RunAsync(Stopping));

@@ -206,8 +206,9 @@ public sealed class DataDirectory : IDisposable
     /// <see cref="DataKeyId.None"/> stands for plaintext. Any thread may call this while the node runs. A key that is
     /// not returned cannot reappear after a power cut, so the operator may drop it.
     /// </summary>
+    /// <param name="previous">The last result, if any. While nothing has changed, this saves a sync.</param>
     /// <exception cref="StorageIoException">The directory cannot be read.</exception>
-    public DataKeyId[] FindOldKeys()
+    public DataKeyId[] FindOldKeys(DataKeyId[]? previous = null)
     {
         IEnumerable<string> archives = _files
             .ListDirectories(Path)
@@ -240,8 +241,13 @@ public sealed class DataDirectory : IDisposable
 
         // Make the deletion of old snapshots durable, or their keys could reappear. The log syncs its own directory
         // after it has deleted a segment.
-        _files.SyncDirectory(SnapshotPath);
-        return [.. found.Where(key => key != Keys.Current).OrderBy(key => key.Value)];
+        found.Remove(Keys.Current);
+        if (previous is null || !found.SetEquals(previous))
+        {
+            _files.SyncDirectory(SnapshotPath);
+        }
+
+        return [.. found.OrderBy(key => key.Value)];
     }
 
     /// <summary>

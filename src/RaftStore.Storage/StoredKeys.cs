@@ -36,12 +36,27 @@ internal static class StoredKeys
             }
 
             bool isSnapshot = name.Contains(".snap", StringComparison.Ordinal) || name == SnapshotReceiver.Name;
-            return isSnapshot && files.Stat(path)?.LengthBytes > 0 ? EncryptedFile.KeyOf(files, path) : null;
+            return isSnapshot && files.Stat(path)?.LengthBytes > 0 ? KeyOfSnapshot(files, path) : null;
         }
         catch (StorageIoException failure) when (failure.Errno == Errno.NoEntry)
         {
             // The node has deleted the file. It renames only those of its current key.
             return null;
         }
+    }
+
+    private static DataKeyId KeyOfSnapshot(IFileSystem files, string path)
+    {
+        DataKeyId key = EncryptedFile.KeyOf(files, path);
+        if (key != DataKeyId.None)
+        {
+            return key;
+        }
+
+        using IFile file = files.Open(path, FileOpenMode.Read);
+        Span<byte> magic = stackalloc byte[sizeof(uint)];
+        file.Read(0, magic);
+        bool isPlaintext = BinaryPrimitives.ReadUInt32LittleEndian(magic) == SnapshotFormat.HeaderMagic;
+        return isPlaintext ? DataKeyId.None : DataKeyId.Unknown;
     }
 }

@@ -114,6 +114,12 @@ internal static class StartConditions
             }
         }
 
+        // Without its lists, the node would let revoked certificates in.
+        if (settings.TlsCrl is { } crl && RevocationFile.FindObstacle(crl) is { } fault)
+        {
+            return $"a usable --tls-crl in {fault.TrimEnd('.')}";
+        }
+
         return FindMissingKeys("data-key-file", settings.DataKeyFile)
             ?? FindMissingKeys("backup-key-file", settings.BackupKeyFile);
     }

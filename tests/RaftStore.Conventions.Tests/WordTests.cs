@@ -129,8 +129,9 @@ public sealed class WordTests
             )
         );
 
-    // ClientTls needs the callback to learn a client's CA, and TrustAnchors to trust an intermediate one.
-    // ClientTlsTests and PeerTlsTests show that they refuse foreign, forged, expired and missing certificates.
+    // ClientTls needs the callback to learn a client's CA, TrustAnchors to trust an intermediate one, and
+    // RevocationFile to refuse more. ClientTlsTests and PeerTlsTests show that they refuse foreign, forged, expired and
+    // missing certificates.
     [Fact]
     public void Source_SkippedCertificateChecks_AreAbsent() =>
         Rule.AssertNone(
@@ -141,6 +142,7 @@ public sealed class WordTests
                     .Except([
                         "src/RaftStore.Server/Connections/ClientTls.cs",
                         "src/RaftStore.Contracts/Tls/TrustAnchors.cs",
+                        "src/RaftStore.Cluster/Tls/RevocationFile.cs",
                     ]),
                 SkipsCertificates,
                 codeOnly: true

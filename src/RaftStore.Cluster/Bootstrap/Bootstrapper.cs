@@ -100,7 +100,10 @@ internal sealed class Bootstrapper : IDisposable
                 settings.PeerAdvertise,
                 network.Incarnation,
                 settings.BootstrapExpect
-            );
+            )
+            {
+                FindObstacle = environment.FindObstacle,
+            };
             _discovery = new DiscoveryClient(target, _self, discovery, environment)
             {
                 Unserved = UnboundAddressFilter.Of(settings.PeerListen),

@@ -106,6 +106,7 @@ internal sealed class SocketBootstrapNetwork(PeerSockets sockets, string? joinTo
         {
             handler.SslOptions.ClientCertificateContext = credentials.Certificate;
             handler.SslOptions.Trust(credentials.Authorities!);
+            sockets.Revocations?.AddTo(handler.SslOptions);
         }
 
         return new HttpClient(handler)

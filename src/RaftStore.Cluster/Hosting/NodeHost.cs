@@ -89,13 +89,15 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
         );
 
         ILogger security = loggers.CreateLogger("RaftStore.Security");
+        RevocationFile? revocations = settings.TlsCrl is { } crl ? new RevocationFile(crl, Supervisor, security) : null;
         ClientCertificates = settings.Tls is { } forClients
             ? new TlsFiles(
                 forClients,
                 "clients",
                 (next, current) => CertificateChecks.ForClients(next, current, settings),
                 Supervisor,
-                security
+                security,
+                revocations
             )
             : null;
         PeerCertificates = settings.PeerTls is { } forPeers
@@ -104,7 +106,8 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
                 "nodes",
                 (next, _) => CertificateChecks.ForPeers(next, settings),
                 Supervisor,
-                security
+                security,
+                revocations
             )
             : null;
 
@@ -189,8 +192,11 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     /// <inheritdoc/>
     public override ForeignNodes ForeignNodes => Volatile.Read(ref _foreignNodes)?.Found ?? ForeignNodes.None;
 
-    /// <summary>Null without <c>--data-key-file</c>, and before the start.</summary>
-    internal OldKeyFinder? OldKeys { get; private set; }
+    /// <summary>The open data directory. Use this only after <see cref="StartAsync"/>.</summary>
+    internal DataDirectory DataDirectory => _directory!;
+
+    /// <inheritdoc cref="BootstrapEnvironment.FindObstacle"/>
+    internal Func<string?>? FindBootstrapObstacle { get; set; }
 
     /// <summary>The fault injector, or null if it is off.</summary>
     internal FaultInjector? Faults { get; }
@@ -405,13 +411,13 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
         try
         {
             _directory = DataDirectory.Open(Files, _settings.DataPath, keys: LoadDataKeys());
-            OldKeys = _settings.DataKeyFile is null ? null : new OldKeyFinder(_directory);
             NodeIdentity? identity = CheckedIdentity(_directory, initialMembers);
             bool isFormed = identity is { State: BootstrapPhase.Formed };
             BootstrapEnvironment environment = BootstrapEnvironment.OfSystem(
                 _network,
                 Supervisor,
-                _settings.JoinTokenFile
+                _settings.JoinTokenFile,
+                FindBootstrapObstacle
             );
             Bootstrapper bootstrapper = new(
                 _settings,

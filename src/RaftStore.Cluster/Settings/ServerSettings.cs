@@ -274,6 +274,15 @@ internal sealed record ServerSettings(FlagSet Flags)
     public string? PeerTlsCa { get; } =
         Flags.Text(FlagGroup.Tls, "peer-tls-ca", "FILE", "The CAs of the other nodes' certificates.");
 
+    public string? TlsCrl { get; } =
+        Flags.Text(
+            FlagGroup.Tls,
+            "tls-crl",
+            "FILE",
+            "Revocation lists in PEM. Clients and nodes with a revoked certificate are refused, and their open "
+                + "connections end. A CA needs no list."
+        );
+
     public ImmutableArray<string> TrustedPeers { get; } =
         Flags.List(
             FlagGroup.Tls,
@@ -415,8 +424,8 @@ internal sealed record ServerSettings(FlagSet Flags)
             "data-key-file",
             "FILE",
             "Encrypts the log and the snapshots with the first key in this file. Its other lines are older keys, "
-                + "which only decrypt. Create a key with: openssl rand -hex 32. The file is read at the start, and "
-                + "the node waits for it."
+                + "which only decrypt. Create a key with: openssl rand -hex 32. The node waits for the file at its start, "
+                + "and uses a new key only after a restart."
         );
 
     public long QuotaBytes { get; init; } =

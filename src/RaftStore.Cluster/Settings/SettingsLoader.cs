@@ -245,6 +245,11 @@ internal static class SettingsLoader
             );
         }
 
+        if (given.TlsCrl is not null && given.TlsClientCa is null && given.PeerTlsCa is null)
+        {
+            throw flags.Invalid("tls-crl", "has no effect without --tls-client-ca or --peer-tls-ca: leave it out.");
+        }
+
         if (!given.TrustedPeers.IsEmpty && given.PeerTlsCa is null)
         {
             throw flags.Invalid("peer-trust", "has no effect without --peer-tls-ca: leave it out.");

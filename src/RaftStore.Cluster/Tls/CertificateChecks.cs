@@ -144,6 +144,7 @@ internal static class CertificateChecks
         faults switch
         {
             X509ChainStatusFlags.NoError => null,
+            X509ChainStatusFlags.Revoked => "or its CA is revoked in --tls-crl: ask for a new certificate",
             _ when faults.HasFlag(X509ChainStatusFlags.NotTimeValid) =>
                 "or its CA has expired or is not valid yet: renew it, and check the clocks",
             _ => $"has an invalid chain ({faults}): ask its CA for another",

@@ -32,4 +32,10 @@ internal static partial class SecurityLog
         "Refused the client at {Address} ({Suppressed} others since the last such line). Its certificate {Fault}"
     )]
     public static partial void ClientRefused(ILogger log, string? address, int suppressed, string fault);
+
+    [LoggerMessage(2707, LogLevel.Information, "Loaded {Path}. Lists: {Lists}, revoked certificates: {Revoked}")]
+    public static partial void RevocationsInUse(ILogger log, string path, int lists, int revoked);
+
+    [LoggerMessage(2708, LogLevel.Warning, "{Problem}")]
+    public static partial void RevocationsFaulty(ILogger log, string problem);
 }

@@ -1,5 +1,7 @@
 using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
 using RaftStore.Cluster.Settings;
+using RaftStore.Contracts.Tls;
 
 namespace RaftStore.Cluster.Tls;
 
@@ -45,17 +47,20 @@ internal sealed class TlsFiles : IDisposable
     /// Lists why the other side would reject the new credentials. The callback receives the new credentials and the
     /// current credentials.
     /// </param>
+    /// <param name="revocations">The lists of <c>--tls-crl</c>, which are reloaded along with these files.</param>
     /// <exception cref="SettingsException">A file cannot be read, or its content is invalid.</exception>
     public TlsFiles(
         TlsPaths paths,
         string purpose,
         Func<TlsCredentials, TlsCredentials?, IEnumerable<string>> findFaults,
         Supervisor supervisor,
-        ILogger log
+        ILogger log,
+        RevocationFile? revocations = null
     )
     {
         // Connections outlive their CA for a moment, so that the other nodes can reload their files too.
         Trust = new CaTrustMonitor(grace: 2 * ReloadInterval, supervisor);
+        Revocations = revocations;
         _findFaults = findFaults;
         _paths = paths;
         Purpose = purpose;
@@ -94,6 +99,9 @@ internal sealed class TlsFiles : IDisposable
     /// <summary>Closes connections whose CA is no longer trusted.</summary>
     public CaTrustMonitor Trust { get; }
 
+    /// <summary>Null without <c>--tls-crl</c>.</summary>
+    public RevocationFile? Revocations { get; }
+
     private string FileNames => NamesOf(_paths);
 
     /// <summary>Tries to read certificate files.</summary>
@@ -121,6 +129,14 @@ internal sealed class TlsFiles : IDisposable
             return $"The new certificate for {Purpose} was not loaded. {refusal.TrimEnd('.')}";
         }
 
+        IEnumerable<X509Certificate2> own = Current.Certificate.IntermediateCertificates.Append(
+            Current.Certificate.TargetCertificate
+        );
+        if (Revocations?.Revokes(own.Select(CertificateId.Of)) == true)
+        {
+            return $"The certificate for {Purpose} {CertificateChecks.DescribePeerFaults(X509ChainStatusFlags.Revoked)}";
+        }
+
         if (_fault is { } fault)
         {
             return $"The certificate for {Purpose} {fault}";
@@ -129,12 +145,26 @@ internal sealed class TlsFiles : IDisposable
         return Current.DescribeExpiry(Purpose, now);
     }
 
+    /// <summary>The validation errors of the other side's chain, including its revocation.</summary>
+    public X509ChainStatusFlags FaultsOf(X509Chain? chain)
+    {
+        X509ChainStatusFlags faults = TrustAnchors.FaultsOf(chain);
+        if (faults == X509ChainStatusFlags.NoError && Revocations?.Revokes(CertificateId.AllOf(chain!)) == true)
+        {
+            return X509ChainStatusFlags.Revoked;
+        }
+
+        return faults;
+    }
+
     /// <inheritdoc/>
     public void Dispose() => _timer.Dispose();
 
     /// <summary>Reloads the files if they have changed.</summary>
     internal void Reload()
     {
+        // A refused certificate must not hold up a revocation, nor the other way round.
+        Revocations?.Reload();
         using Lock.Scope scope = _reloading.EnterScope();
         try
         {

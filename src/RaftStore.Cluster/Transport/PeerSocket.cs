@@ -23,6 +23,9 @@ internal sealed class PeerSocket : IDisposable
     /// <summary>Shuts the connection down when the other side's CA is no longer trusted.</summary>
     private CancellationTokenRegistration _distrusting;
 
+    /// <summary>Shuts the connection down when the other side's certificate is revoked.</summary>
+    private IDisposable? _revoking;
+
     /// <summary>Caches the socket's receive timeout, because reading it from the socket is a system call.</summary>
     private int _receiveTimeoutMs;
     private int _isClosed;
@@ -83,6 +86,7 @@ internal sealed class PeerSocket : IDisposable
     {
         _tls = new PeerTlsStream(this, certificates, isServer, timeoutMs);
         _distrusting = _tls.Distrusted.Register(ShutDown);
+        _revoking = certificates.Revocations?.Watch(_tls.RemoteChain, ShutDown);
     }
 
     /// <summary>Whether the other side has a certificate for the given name or IP address.</summary>
@@ -273,6 +277,7 @@ internal sealed class PeerSocket : IDisposable
 
         _meter.CountClosed();
         _distrusting.Unregister();
+        _revoking?.Dispose();
         ShutDown();
         _socket.Dispose();
         _tls?.Dispose();

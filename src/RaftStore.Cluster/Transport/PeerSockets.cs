@@ -21,6 +21,9 @@ internal sealed class PeerSockets(PeerCounterCollector meter, TlsFiles? certific
     /// <summary>This node's current certificates; null for none.</summary>
     public TlsCredentials? Credentials => certificates?.Current;
 
+    /// <inheritdoc cref="TlsFiles.Revocations"/>
+    public RevocationFile? Revocations => certificates?.Revocations;
+
     /// <summary>
     /// The trusted certificate names. A peer whose certificate has a trusted name is accepted even if the peer is
     /// missing from this node's member list.

@@ -5,7 +5,6 @@ using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using RaftStore.Cluster.Tls;
 using RaftStore.Contracts;
-using RaftStore.Contracts.Tls;
 
 namespace RaftStore.Cluster.Transport;
 
@@ -66,7 +65,8 @@ internal sealed class PeerTlsStream : IDisposable
             // The name in the certificate is checked after the peer handshake, in which the other side says which node
             // it is.
             Distrusted = certificates.Trust.EndOf(chain);
-            fault = FindFault(certificate, chain);
+            fault = FindFault(certificate, certificates.FaultsOf(chain));
+            RemoteChain = fault is null ? CertificateId.AllOf(chain!) : [];
             return fault is null;
         });
         TlsCredentials credentials = certificates.Current;
@@ -110,6 +110,9 @@ internal sealed class PeerTlsStream : IDisposable
 
     /// <summary>The other side's certificate.</summary>
     public X509Certificate2 Remote => (X509Certificate2)_stream.RemoteCertificate!;
+
+    /// <summary>The ids of the other side's certificate and of its CAs.</summary>
+    public CertificateId[] RemoteChain { get; private set; } = [];
 
     /// <summary>Cancelled when the CA of the other side's certificate is no longer trusted.</summary>
     public CancellationToken Distrusted { get; private set; }
@@ -202,14 +205,14 @@ internal sealed class PeerTlsStream : IDisposable
     }
 
     /// <summary>Why the other side's certificate is refused; null if it is accepted.</summary>
-    private static string? FindFault(X509Certificate? certificate, X509Chain? chain)
+    private static string? FindFault(X509Certificate? certificate, X509ChainStatusFlags faults)
     {
         if (certificate is null)
         {
             return "the other side has no certificate: start it with --peer-tls-cert";
         }
 
-        string? why = CertificateChecks.DescribePeerFaults(TrustAnchors.FaultsOf(chain));
+        string? why = CertificateChecks.DescribePeerFaults(faults);
         return why is null ? null : $"the certificate {certificate.Subject} {why}";
     }
 

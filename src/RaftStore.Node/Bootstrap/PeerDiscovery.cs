@@ -66,6 +66,12 @@ public sealed class PeerDiscovery(string name, string peerAddress, ulong incarna
     public int Expect => expect;
 
     /// <summary>
+    /// Returns why this node must not form a new cluster now, or null if it may. It does not hold up a join. Must not
+    /// block.
+    /// </summary>
+    public Func<string?>? FindObstacle { get; init; }
+
+    /// <summary>
     /// Returns this node's proposed list of initial members, and whether this node has committed to the list. Records
     /// the sender as a candidate.
     /// </summary>
@@ -259,6 +265,11 @@ public sealed class PeerDiscovery(string name, string peerAddress, ulong incarna
         if (choice is null)
         {
             return Wait(DescribeFound(error));
+        }
+
+        if (FindObstacle?.Invoke() is { } obstacle)
+        {
+            return Wait(obstacle);
         }
 
         ProbeResult? silent = results.FirstOrDefault(result => result.Node is null or { Stage: NodeStage.Unknown });

@@ -104,6 +104,9 @@ public sealed record Job(string Name, JobKind Kind)
     /// <summary>Loads certificates when their files change.</summary>
     public static readonly Job CertificateReload = new("certificate reload", JobKind.Side);
 
+    /// <summary>Checks that the key files still have the keys that the disk and the backups need.</summary>
+    public static readonly Job KeyFileCheck = new("key file check", JobKind.Side);
+
     /// <summary>Fetches the issuers' keys.</summary>
     public static readonly Job IssuerRefresh = new("issuer refresh", JobKind.Side);
 

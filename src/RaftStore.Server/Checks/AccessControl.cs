@@ -1,3 +1,4 @@
+using RaftStore.Server.Connections;
 using RaftStore.Server.Requests;
 using RaftStore.Services.Audit;
 using RaftStore.Services.Overload;
@@ -44,6 +45,7 @@ internal sealed class AccessControl(
         {
             IsOfToken = permissions.Rules?.Find(caller.Account) is { IsToken: true },
             Jwt = caller.Jwt is { } jwt ? (jwt.Issuer, jwt.Subject) : null,
+            Serial = ClientTls.SerialOf(context),
             MayBeFlood =
                 rateLimited is not null || (!caller.IsAuthenticated && permissions.Rules is { IsEnabled: true }),
         };

@@ -8,13 +8,12 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
 using RaftStore.Cluster.Limits;
 using RaftStore.Cluster.Tls;
-using RaftStore.Contracts.Tls;
 
 namespace RaftStore.Server.Connections;
 
 /// <summary>
 /// TLS for clients. Each new connection uses the newest certificate. A connection is closed if the client certificate's
-/// CA is removed.
+/// CA is removed, or if the certificate is revoked.
 /// </summary>
 internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings settings, ILogger log)
 {
@@ -35,6 +34,9 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
     public static bool IsDistrusted(HttpContext context) =>
         context.Features.Get<CertificateFeature>() is { End.IsCancellationRequested: true };
 
+    /// <summary>The serial number of the client's certificate, as openssl prints it; null without one.</summary>
+    public static string? SerialOf(HttpContext context) => context.Features.Get<CertificateFeature>()?.Serial;
+
     /// <summary>Adds TLS to a listening address.</summary>
     public void AddTo(ListenOptions endpoint)
     {
@@ -54,7 +56,7 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
                 InputOf(connection).Handshake = null;
                 TlsBatchingWriter.Attach(connection);
                 return connection.Features.Get<CertificateFeature>() is { } trusted
-                    ? CloseIfDistrustedAsync(connection, next, trusted.End)
+                    ? CloseIfDistrustedAsync(connection, next, trusted)
                     : next(connection);
             }
         );
@@ -116,8 +118,13 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
             : null;
         if (certificate is not null)
         {
-            connection.Features.Set(new CertificateFeature(files.Trust.EndOf(chain)));
-            fault = CertificateChecks.DescribeClientFaults(TrustAnchors.FaultsOf(chain));
+            fault = CertificateChecks.DescribeClientFaults(files.FaultsOf(chain));
+        }
+
+        if (certificate is not null && fault is null)
+        {
+            CertificateId[] ids = files.Revocations is null ? [] : CertificateId.AllOf(chain!);
+            connection.Features.Set(new CertificateFeature(ids, SerialOf(certificate), files.Trust.EndOf(chain)));
         }
 
         if (fault is not null && _refusals.TryPass(Environment.TickCount64, out int suppressed))
@@ -137,14 +144,23 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
         return fault is null;
     }
 
+    /// <summary>Leaves out the zero byte with which DER keeps a number positive.</summary>
+    private static string SerialOf(X509Certificate certificate)
+    {
+        string serial = certificate.GetSerialNumberString();
+        return serial is ['0', '0', _, ..] ? serial[2..] : serial;
+    }
+
     private async Task CloseIfDistrustedAsync(
         ConnectionContext connection,
         ConnectionDelegate next,
-        CancellationToken distrusted
+        CertificateFeature certificate
     )
     {
+        // A revoked certificate may be stolen, so its connection gets no time to finish.
+        using IDisposable? revoking = files.Revocations?.Watch(certificate.Chain, connection.Abort);
         Task serving = next(connection);
-        await serving.WaitAsync(distrusted).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await serving.WaitAsync(certificate.End).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
         // Close gracefully, because the client may have a new certificate and must not lose requests. Abort the
         // connection if it is still open after the timeout, because a streaming request may never end.
@@ -169,6 +185,7 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
     }
 
     /// <summary>Marks a connection whose client presented a certificate.</summary>
+    /// <param name="Chain">The ids of the certificate and of its CAs; empty without <c>--tls-crl</c>.</param>
     /// <param name="End">Cancelled when the certificate's CA is removed.</param>
-    private sealed record CertificateFeature(CancellationToken End);
+    private sealed record CertificateFeature(CertificateId[] Chain, string Serial, CancellationToken End);
 }

@@ -130,6 +130,11 @@ internal static class ServerApp
             services.AddSingleton<BackupScheduler>();
         }
 
+        if (settings.DataKeyFile is not null || settings.BackupKeyFile is not null)
+        {
+            services.AddSingleton<KeyFileMonitor>();
+        }
+
         if (settings.Audit is { } audit)
         {
             services.AddSingleton(_ => new AuditLog(

@@ -55,6 +55,9 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
     /// <summary>The claims <c>iss</c> and <c>sub</c> of the caller's JWT; null without one.</summary>
     public (string Issuer, string? Subject)? Jwt { get; set; }
 
+    /// <summary>The serial number of the connection's client certificate, in hexadecimal; null without one.</summary>
+    public string? Serial { get; init; }
+
     /// <summary>
     /// True if the request may be part of an attempt to flood the audit log. A request counts as a possible flood if
     /// its caller is rate-limited, or if the caller is anonymous although authentication is enabled.
@@ -262,6 +265,7 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
         AuditLine line = new(log.Now, who, from, Cut(action), _about, keys, outcome, Revision, IsOfToken, Succeeded)
         {
             Jwt = Jwt is (string issuer, var subject) ? (Cut(issuer), Cut(subject ?? "")) : null,
+            Serial = Serial,
             Since = Since,
             Lease = Lease,
         };
@@ -303,6 +307,9 @@ internal sealed record AuditLine(
 
     /// <inheritdoc cref="AuditEntry.Jwt"/>
     public (string Issuer, string Subject)? Jwt { get; init; }
+
+    /// <inheritdoc cref="AuditEntry.Serial"/>
+    public string? Serial { get; init; }
 
     /// <inheritdoc cref="AuditEntry.Since"/>
     public long Since { get; init; }

@@ -421,6 +421,11 @@ internal sealed class AuditLog : IAsyncDisposable
                 json.WriteString("sub"u8, subject);
             }
 
+            if (line.Serial is not null)
+            {
+                json.WriteString("serial"u8, line.Serial);
+            }
+
             json.WriteString("from"u8, line.From);
             json.WriteString("action"u8, line.Action);
             if (line.About is not null)

@@ -155,6 +155,9 @@ internal sealed class BackupScheduler
     /// <inheritdoc cref="BackupWriter.ArchivedRevision"/>
     public long ArchivedRevision => _writer.ArchivedRevision;
 
+    /// <inheritdoc cref="BackupWriter.NeededKeys"/>
+    public IEnumerable<string> NeededKeys => _writer.NeededKeys;
+
     /// <summary>Why backups are failing; null while they work.</summary>
     public string? Error
     {

@@ -86,6 +86,18 @@ internal sealed class BackupWriter(
     /// <summary>The cluster's verified and intact backups, oldest first.</summary>
     public IReadOnlyList<ArchiveFile> Backups => _backups;
 
+    /// <summary>
+    /// The ids of the keys that the kept backups need, and of the one that this node writes with. Until the target has
+    /// been listed, every key that the node has read counts.
+    /// </summary>
+    public IEnumerable<string> NeededKeys =>
+        _manifest is { } manifest
+            ? manifest
+                .Backups.Select(backup => backup.KeyId)
+                .Concat([manifest.Last?.KeyId, archive.KeyId])
+                .OfType<string>()
+            : archive.KeyIds;
+
     /// <summary>The newest revision that can be restored; 0 if there is no backup.</summary>
     public long ArchivedRevision => Volatile.Read(ref _archivedRevision);
 

@@ -19,6 +19,7 @@ namespace RaftStore.Services.Health;
 /// </summary>
 /// <param name="audit">Null without <c>--audit-log</c>.</param>
 /// <param name="backups">Null without <c>--backup-to</c>.</param>
+/// <param name="keyFiles">Null without a key file.</param>
 internal sealed class HealthService(
     NodeService node,
     ServerSettings settings,
@@ -26,7 +27,8 @@ internal sealed class HealthService(
     Authorizer permissions,
     IssuerKeys issuers,
     AuditLog? audit = null,
-    BackupScheduler? backups = null
+    BackupScheduler? backups = null,
+    KeyFileMonitor? keyFiles = null
 )
 {
     /// <summary>The check that fails while the node cannot serve even stale reads.</summary>
@@ -121,6 +123,14 @@ internal sealed class HealthService(
                 Degraded,
                 FindFullStore,
                 $"{MakeSpace} If the cluster is read-only, then run kvctl settings set readOnly=0."
+            ),
+            // This must stay a warning: an autoscaler replaces a node that is not ready, and with it the key.
+            new(
+                "key_files",
+                Warning,
+                FindMissingKeys,
+                "Do not stop the node: it may hold the only copy of that key. Put the key back into the file. If it "
+                    + "is lost, run kvctl snapshot save now. See 'A key is missing' in docs/encryption.md."
             ),
             new("peer_addresses", Warning, () => FindForeignNodes(isOutnumbered: false), CorrectAddresses),
             new(
@@ -511,6 +521,9 @@ internal sealed class HealthService(
         return quota.IsNearlyFull ? new("The store is full or nearly full. At its quota, puts are refused") : null;
     }
 
+    private HealthFault? FindMissingKeys() =>
+        keyFiles?.Fault is { } fault ? new("A key file lacks a key that the disk or the backups need", fault) : null;
+
     private HealthFault? FindAuditFailure() =>
         audit?.Failure is { } failure ? new("The audit log fails", failure) : null;
 
@@ -584,7 +597,13 @@ internal sealed class HealthService(
 
     private HealthFault? FindBadCertificate()
     {
-        string[] warnings = [.. node.Certificates.Select(files => files.DescribeProblem(Now)).OfType<string>()];
+        string[] warnings =
+        [
+            .. node
+                .Certificates.SelectMany(files => new[] { files.DescribeProblem(Now), files.Revocations?.Problem })
+                .OfType<string>()
+                .Distinct(),
+        ];
         return warnings.Length == 0 ? null : new("A certificate needs attention", string.Join(". ", warnings));
     }
 }

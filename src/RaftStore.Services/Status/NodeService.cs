@@ -8,6 +8,7 @@ using RaftStore.Node.Threads;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Services.Errors;
+using RaftStore.Storage;
 
 namespace RaftStore.Services.Status;
 
@@ -110,8 +111,8 @@ internal sealed class NodeService(ReplicaHost host, ServerSettings settings)
     /// <inheritdoc cref="NodeHost.PeerCounters"/>
     public PeerCounters PeerCounters => Machine.PeerCounters;
 
-    /// <inheritdoc cref="NodeHost.OldKeys"/>
-    public OldKeyFinder? OldKeys => Machine.OldKeys;
+    /// <inheritdoc cref="NodeHost.DataDirectory"/>
+    public DataDirectory DataDirectory => Machine.DataDirectory;
 
     /// <inheritdoc cref="NodeHost.Faults"/>
     public FaultInjector? Faults => Machine.Faults;

@@ -11,8 +11,17 @@ public readonly record struct DataKeyId(uint Value)
     /// <summary>The id of data that is not encrypted.</summary>
     public static DataKeyId None => default;
 
-    /// <summary>Eight hexadecimal digits, or <c>none</c>.</summary>
-    public override string ToString() => this == None ? "none" : Value.ToString("x8", CultureInfo.InvariantCulture);
+    /// <summary>Stands for the key of a file whose header is damaged.</summary>
+    public static DataKeyId Unknown => new(uint.MaxValue);
+
+    /// <summary>Eight hexadecimal digits, <c>none</c> or <c>unknown</c>.</summary>
+    public override string ToString() =>
+        Value switch
+        {
+            0 => "none",
+            uint.MaxValue => "unknown",
+            _ => Value.ToString("x8", CultureInfo.InvariantCulture),
+        };
 }
 
 /// <summary>
@@ -74,11 +83,14 @@ public sealed class DataKeys
     /// </summary>
     internal UInt128 Conceal(UInt128 hash) => _keys.Length == 0 ? hash : Conceal(_keys[0].Secret, hash);
 
+    /// <summary>True if a file with that key can be read. Plaintext always can.</summary>
+    public bool CanRead(DataKeyId id) => id == DataKeyId.None || Array.Exists(_keys, key => key.Id == id);
+
     /// <summary>Checks that a file can be decrypted.</summary>
     /// <exception cref="DataDirectoryException">Its key is not among these.</exception>
     internal void Demand(DataKeyId id, string path)
     {
-        if (id == DataKeyId.None || Array.Exists(_keys, key => key.Id == id))
+        if (CanRead(id))
         {
             return;
         }
@@ -153,7 +165,7 @@ public sealed class DataKeys
     {
         Span<byte> id = stackalloc byte[sizeof(uint)];
         HKDF.DeriveKey(HashAlgorithmName.SHA256, secret, id, salt: [], "raftstore data key id"u8);
-        // 0 is reserved for plaintext.
-        return new DataKeyId(Math.Max(1, BinaryPrimitives.ReadUInt32BigEndian(id)));
+        // The lowest and the highest value are reserved.
+        return new DataKeyId(Math.Clamp(BinaryPrimitives.ReadUInt32BigEndian(id), 1, uint.MaxValue - 1));
     }
 }

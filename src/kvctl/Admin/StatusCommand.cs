@@ -137,10 +137,26 @@ internal static class StatusCommand
         {
             null or { Role: null } => "unknown, so keep the old keys",
             { DataKeys: null } => "none, so the disk is not encrypted",
-            { DataKeys: { Old: null } keys } => $"{keys.Current}; the disk does not respond, so keep the old keys",
-            { DataKeys: { Old: [] } keys } => $"{keys.Current}; no other key is needed",
-            { DataKeys: { } keys } =>
-                $"{keys.Current}; still on disk: {string.Join(", ", keys.Old!.Select(id => id == "none" ? "plaintext" : $"key {id}"))}",
+            { DataKeys: { } keys } => $"{keys.Current}; {DescribeNeeds(keys)}",
+        };
+
+    private static string DescribeNeeds(DataKeyStatus keys) =>
+        keys switch
+        {
+            { Missing: { } missing } => $"the key file lacks {string.Join(", ", missing)}, so do not stop the node",
+            { Next: { } next } => $"the file's first key, {next}, is not in use yet, so keep the old keys and restart",
+            { Old: null } => "the disk does not respond, so keep the old keys",
+            { Old: [_, ..] old } => $"still on disk: {string.Join(", ", old.Select(DescribeOldKey))}",
+            { BackupsNeedOld: true } => "the backups still need an old key of this file",
+            _ => "no other key is needed",
+        };
+
+    private static string DescribeOldKey(string id) =>
+        id switch
+        {
+            "none" => "plaintext",
+            "unknown" => "a snapshot with a damaged header",
+            _ => $"key {id}",
         };
 
     /// <summary>

@@ -27,6 +27,8 @@ internal static class EtcdSettings
         ["--peer-key-file"] = "--peer-tls-key",
         ["--peer-trusted-ca-file"] = "--peer-tls-ca",
         ["--peer-client-cert-auth"] = "With --peer-tls-cert, nodes always require each other's certificates.",
+        ["--client-crl-file"] = "--tls-crl",
+        ["--peer-crl-file"] = "--tls-crl",
         ["--host-whitelist"] = "--allowed-hosts",
         ["--auth-token"] = "There is no JWT: a login is replicated, so its token works on every node.",
         ["--auth-token-ttl"] = "--login-ttl",

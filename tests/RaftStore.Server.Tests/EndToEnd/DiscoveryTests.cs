@@ -65,6 +65,33 @@ public sealed class DiscoveryTests
     }
 
     [Fact]
+    public async Task Node_EmptyBesideTheBackupsOfAnotherCluster_JoinsItButFormsNoNewOne()
+    {
+        using DnsResponder dns = new();
+        using TempDirectory directory = new();
+        string backups = directory.PathOf("backups");
+        using LoopbackCluster cluster = new(Launchers.Any, size: 0, "--backup-to", backups);
+        int port = Ports.Next();
+        using DiscoveringNode first = new(cluster, "n1", host: 1, port, dns, expect: 1);
+        using DiscoveringNode joiner = new(cluster, "n2", host: 2, port, dns, expect: 1);
+        using DiscoveringNode successor = new(cluster, "n3", host: 3, port, dns, expect: 1);
+        dns.Show(Name, first.Host);
+        first.Start();
+        await cluster.HoldsAsync("there is a backup", async () =>
+            (await first.Http.JsonAsync("/v1/backups"))?.GetProperty("backups").GetArrayLength() > 0
+        );
+        joiner.Start();
+        await AllReadyAsync(cluster, [joiner]);
+
+        dns.Show(Name, successor.Host);
+        successor.Start();
+
+        string earlier = Path.GetFileName(Assert.Single(Directory.GetDirectories(backups)));
+        await successor.Server.PrintsAsync($"holds the backups of cluster {earlier}");
+        Assert.False(await successor.Http.IsReadyAsync());
+    }
+
+    [Fact]
     public async Task Voter_LosesItsDirectoryButKeepsRunning_IsReplacedByASpare()
     {
         using DnsResponder dns = new();

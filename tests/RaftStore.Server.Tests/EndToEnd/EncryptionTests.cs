@@ -116,6 +116,80 @@ public sealed class EncryptionTests : IDisposable
         await cluster.HoldsAsync("no old key is reported", async () => await CountOldKeysAsync(node) == 0);
     }
 
+    // Source: https://github.com/k3s-io/k3s/issues/13763.
+    [Fact]
+    public async Task KeyFile_ChangedUnderARunningNode_IsReportedAndTheNodeStaysReady()
+    {
+        string old = NewKey();
+        string next = NewKey();
+        await File.WriteAllTextAsync(KeyFile, old);
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(Launchers.Any, 1, "--data-key-file", KeyFile);
+        TestNode node = cluster.Nodes[0];
+
+        await File.WriteAllLinesAsync(KeyFile, [next, old]);
+        Assert.DoesNotContain("Do not stop", await StatusSaysAsync(cluster, "is not in use yet"));
+
+        foreach (Action lose in new[] { () => File.WriteAllText(KeyFile, next), Empty, () => File.Delete(KeyFile) })
+        {
+            lose();
+            Assert.Contains("which the disk needs", await StatusSaysAsync(cluster, "the key file lacks"));
+            Assert.True(await node.Http.IsReadyAsync());
+            Assert.True(await node.Http.IsAliveAsync());
+        }
+
+        await File.WriteAllTextAsync(KeyFile, old);
+        Assert.DoesNotContain("Do not stop", await StatusSaysAsync(cluster, "no other key is needed"));
+
+        void Empty() => File.WriteAllText(KeyFile, "");
+    }
+
+    [Fact]
+    public async Task Disk_GetsPlaintextOrADamagedSnapshotAfterItWasClean_IsReported()
+    {
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(Launchers.Any, 1);
+        TestNode node = cluster.Nodes[0];
+        await cluster.PutAsync(node, "k", Known);
+        byte[] plaintext = Read(Directory.GetFiles(Path.Combine(node.DataPath, "wal"), "*.wal").Min()!);
+        await File.WriteAllTextAsync(KeyFile, NewKey());
+        cluster.ExtraArguments = ["--data-key-file", KeyFile];
+        await RestartEachAsync(cluster);
+
+        string foreign = Path.Combine(node.DataPath, "wal", "restored.wal.foreign");
+        await File.WriteAllBytesAsync(foreign, plaintext);
+        await StatusSaysAsync(cluster, "still on disk: plaintext");
+        File.Delete(foreign);
+
+        string snapshot = Directory.GetFiles(Path.Combine(node.DataPath, "snapshots"), "*.snap").Max()!;
+        byte[] damaged = Read(snapshot);
+        damaged[10] ^= 1;
+        await File.WriteAllBytesAsync(snapshot + ".foreign", damaged);
+        await StatusSaysAsync(cluster, "still on disk: a snapshot with a damaged header");
+    }
+
+    [Fact]
+    public async Task KeyFile_AlsoEncryptsTheBackups_NeedsItsOldKeyAfterTheDiskIsDone()
+    {
+        string old = NewKey();
+        string next = NewKey();
+        await File.WriteAllTextAsync(KeyFile, old);
+        string[] flags = ["--data-key-file", KeyFile, "--backup-key-file", KeyFile];
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(
+            Launchers.Any,
+            1,
+            [.. flags, "--backup-to", _directory.PathOf("backups")]
+        );
+        await cluster.HoldsAsync("there is a backup", async () =>
+            (await cluster.Nodes[0].Http.JsonAsync("/v1/backups"))?.GetProperty("backups").GetArrayLength() > 0
+        );
+
+        await File.WriteAllLinesAsync(KeyFile, [next, old]);
+        await RestartEachAsync(cluster);
+        await StatusSaysAsync(cluster, "the backups still need an old key");
+
+        await File.WriteAllTextAsync(KeyFile, next);
+        await StatusSaysAsync(cluster, "which the backups need");
+    }
+
     [Fact]
     public async Task Key_InsideTheDataDirectoryBehindLinks_IsRefused()
     {
@@ -163,6 +237,20 @@ public sealed class EncryptionTests : IDisposable
         && keys.TryGetProperty("old", out JsonElement old)
             ? old.GetArrayLength()
             : null;
+
+    /// <summary>Waits for a phrase in <c>kvctl status</c>, because a busy disk may not respond in time.</summary>
+    /// <returns>The whole output, on one line.</returns>
+    private static async Task<string> StatusSaysAsync(LoopbackCluster cluster, string phrase)
+    {
+        string status = "";
+        await cluster.HoldsAsync($"kvctl status says '{phrase}'", async () =>
+        {
+            (_, string output) = await InProcessKvctl.RunAsync("status", "--endpoints", cluster.Nodes[0].ClientAddress);
+            status = string.Join(' ', output.Split([' ', '\n'], StringSplitOptions.RemoveEmptyEntries));
+            return status.Contains(phrase);
+        });
+        return status;
+    }
 
     private static async Task<string> SucceedAsync(params string[] arguments)
     {

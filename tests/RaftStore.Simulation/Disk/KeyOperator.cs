@@ -82,7 +82,7 @@ internal sealed class KeyOperator(SimulatedWorld world)
         ];
         Write(machine.Disk, kept);
         world.Coverage.Hit("old data key dropped", secrets.Length - kept.Length);
-        if (!old.Contains(DataKeyId.None))
+        if (!old.Contains(DataKeyId.None) && !old.Contains(DataKeyId.Unknown))
         {
             byte[] key = Encoding.ASCII.GetBytes(Workload.LastingKey);
             string? readable = machine

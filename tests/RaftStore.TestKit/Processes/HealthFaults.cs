@@ -21,6 +21,7 @@ public sealed class HealthFaults(ILauncher launcher, HealthViews views)
         ("disk_space", Degraded, faults => faults.FillDiskAsync()),
         ("memory", Degraded, faults => faults.LowerMemoryLimitAsync()),
         ("quota", Degraded, faults => faults.MakeReadOnlyAsync()),
+        ("key_files", Warning, faults => faults.ReplaceDataKeyAsync()),
         ("peer_addresses", Warning, faults => faults.StartStrayNodeAsync()),
         ("audit_log", Warning, faults => faults.MoveAuditDirectoryAsync()),
         ("backups", Warning, faults => faults.BlockBackupTargetAsync()),
@@ -183,6 +184,21 @@ public sealed class HealthFaults(ILauncher launcher, HealthViews views)
 
         await SucceedAsync(cluster, node, HttpMethod.Patch, "/v1/cluster/settings", """{"readOnly":0}""");
         await views.PassAsync(cluster, node);
+    }
+
+    // Source: https://github.com/portworx/helm/pull/128.
+    private async Task ReplaceDataKeyAsync()
+    {
+        using TempDirectory directory = new();
+        string file = directory.PathOf("key");
+        await File.WriteAllTextAsync(file, new string('a', 64));
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(launcher, 1, "--data-key-file", file);
+        await File.WriteAllTextAsync(file, new string('b', 64));
+        await views.FailAsync(cluster, cluster.Nodes[0]);
+
+        await cluster.Nodes[0].Server.PrintsAsync("Do not stop this node");
+        await File.WriteAllTextAsync(file, new string('a', 64));
+        await views.PassAsync(cluster, cluster.Nodes[0]);
     }
 
     private async Task StartStrayNodeAsync()

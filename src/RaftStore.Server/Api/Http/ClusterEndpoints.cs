@@ -10,7 +10,6 @@ using RaftStore.Server.Responses;
 using RaftStore.Services.Health;
 using RaftStore.Services.Memory;
 using RaftStore.Services.Overload;
-using RaftStore.Storage.Encryption;
 
 namespace RaftStore.Server.Api.Http;
 
@@ -22,7 +21,8 @@ internal sealed class ClusterEndpoints(
     MemoryUsageService memoryUse,
     ClientConnections connections,
     FairQueuing fairness,
-    HealthService health
+    HealthService health,
+    KeyFileMonitor? keyFiles = null
 )
 {
     /// <summary>The maximum number of clients listed in the <c>queued</c> field of the status response.</summary>
@@ -112,7 +112,9 @@ internal sealed class ClusterEndpoints(
             );
         }
 
-        DataKeyStatus? dataKeys = await DescribeDataKeysAsync();
+        // This also brings the health check key_files up to date, so it comes before the problems are collected.
+        TimeSpan keysTimeout = TimeSpan.FromMilliseconds(HealthService.ProbeTimeoutMs / 2);
+        DataKeyStatus? dataKeys = keyFiles is null ? null : await keyFiles.CheckAsync(keysTimeout);
         KvView? view = host.View;
         StateHash? hash = view is null ? null : FindHash(view, at);
         if (at >= 0 && hash is null)
@@ -136,17 +138,6 @@ internal sealed class ClusterEndpoints(
 
         body = body with { Advice = health.FindAdvice(body, showsTotals) is { Count: > 0 } advice ? advice : null };
         return common.WriteJson(context.Response, body, view?.Revision ?? 0);
-    }
-
-    private async ValueTask<DataKeyStatus?> DescribeDataKeysAsync()
-    {
-        if (host.OldKeys is not { } finder)
-        {
-            return null;
-        }
-
-        DataKeyId[]? old = await finder.FindAsync(TimeSpan.FromMilliseconds(HealthService.ProbeTimeoutMs / 2));
-        return new DataKeyStatus(finder.Current.ToString(), old?.Select(key => key.ToString()).ToArray());
     }
 
     /// <summary>The state hash at an applied index, or the newest recorded one if the index is -1.</summary>

@@ -264,6 +264,7 @@ public sealed class SettingsLoaderTests : IDisposable
     )]
     [InlineData("--tls-cert a", "--tls-key is missing: --tls-cert needs it.")]
     [InlineData("--peer-tls-cert a --peer-tls-key b", "--peer-tls-ca is missing")]
+    [InlineData("--tls-crl ca.crl", "has no effect without --tls-client-ca or --peer-tls-ca")]
     [InlineData("--peer-trust n4", "has no effect without --peer-tls-ca")]
     [InlineData("--peer-trust n4:7500", "without a port")]
     [InlineData("--tls-cert a --tls-key b --tls-client-auth required", "--tls-client-ca")]

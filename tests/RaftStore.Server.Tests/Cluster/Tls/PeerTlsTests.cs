@@ -169,6 +169,44 @@ public sealed class PeerTlsTests : IDisposable
         }
     }
 
+    // Only n1 has the list, so it must end both the connections that it has dialled and those that it has accepted.
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Certificate_OrItsIntermediateCaRevoked_EndsOpenConnectionsAndOpensNoMore(bool revokesCa)
+    {
+        using RaftStoreTestCertificates intermediate = new("intermediate", _ca);
+        TlsPaths second = intermediate.IssueFiles("n2", "n2") with { Authorities = _ca.CaFile };
+        File.AppendAllText(second.Certificate, File.ReadAllText(intermediate.CaFile));
+        string crl = _ca.CaFile + ".crl";
+        File.WriteAllText(crl, RevocationLists.Of(_ca, days: 7));
+        RevocationFile revocations = new(crl, Supervisors.Strict(), NullLogger.Instance);
+        using TlsFiles first = Load(_ca.IssueFiles("n1", "n1"), revocations);
+        (PeerNodeHarness one, PeerNodeHarness two) = Pair(first, Load(second));
+        using (one)
+        using (two)
+        {
+            Eventually.True(
+                () => one.CountEvents("connected") >= 3 && two.CountEvents("connected") >= 3,
+                "every channel is connected"
+            );
+
+            File.WriteAllText(
+                crl,
+                revokesCa
+                    ? RevocationLists.Of(_ca, days: 7, intermediate.CaFile)
+                    : RevocationLists.Of(intermediate, days: 7, second.Certificate)
+            );
+
+            Eventually.True(
+                () => one.CountEvents("lost") >= 3 && two.CountEvents("lost") >= 3,
+                "every channel is closed"
+            );
+        }
+
+        AssertApart(first, Load(second));
+    }
+
     // Defect: the connections still had the old certificates when their CA was removed, and forwarded writes were lost
     // with them.
     [Fact]
@@ -282,8 +320,8 @@ public sealed class PeerTlsTests : IDisposable
         }
     }
 
-    private static TlsFiles Load(TlsPaths paths) =>
-        new(paths, "nodes", (_, _) => [], Supervisors.Strict(), NullLogger.Instance);
+    private static TlsFiles Load(TlsPaths paths, RevocationFile? revocations = null) =>
+        new(paths, "nodes", (_, _) => [], Supervisors.Strict(), NullLogger.Instance, revocations);
 
     private TlsFiles Of(string host) => Load(_ca.IssueFiles(host, host));
 }

@@ -9,6 +9,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 using RaftStore.Cluster.Settings;
+using RaftStore.Cluster.Tests.Tls;
 using RaftStore.Cluster.Tls;
 using RaftStore.Node.Supervision;
 using RaftStore.Server.Connections;
@@ -86,6 +87,63 @@ public sealed class ClientTlsTests : IDisposable
                 await Assert.ThrowsAnyAsync<HttpRequestException>(() => client.GetStringAsync("/livez"));
                 return _log.Lines.Any(line => line.Contains(reason));
             });
+    }
+
+    // Source: https://github.com/etcd-io/etcd/issues/4034.
+    [Fact]
+    public async Task ClientCertificate_Revoked_EndsItsWatchWhileItsSuccessorWorks()
+    {
+        string crl = _ca.CaFile + ".crl";
+        string audit = _ca.CaFile + ".audit";
+        await File.WriteAllTextAsync(crl, RevocationLists.Of(_ca, days: 7));
+        TlsPaths node = _ca.IssueFiles("server", "localhost");
+        TlsPaths leaked = _ca.IssueFiles("leaked", "web");
+        await using TestServer server = Start(
+            node,
+            ("tls-client-ca", _ca.CaFile),
+            ("tls-crl", crl),
+            ("audit-log", audit)
+        );
+        using HttpClient thief = Client(server, leaked);
+        using HttpClient owner = Client(server, _ca.IssueFiles("successor", "web"));
+        await Eventually.HoldsAsync("the node is ready", async () =>
+            (await owner.GetAsync("/readyz")).IsSuccessStatusCode
+        );
+        using StreamReader watch = new(await thief.GetStreamAsync("/v1/watch?prefix=a"));
+
+        await File.WriteAllTextAsync(crl, RevocationLists.Of(_ca, days: 7, leaked.Certificate, node.Certificate));
+
+        await Assert.ThrowsAnyAsync<IOException>(() => watch.ReadToEndAsync().WaitAsync(Eventually.Deadline));
+        await Assert.ThrowsAsync<HttpRequestException>(() => thief.GetAsync("/livez"));
+        Assert.Contains(_log.Lines, line => line.Contains("CN=web or its CA is revoked"));
+        Assert.Contains("certificate for clients or its CA is revoked", await owner.GetStringAsync("/v1/status"));
+        using X509Certificate2 certificate = X509CertificateLoader.LoadCertificateFromFile(leaked.Certificate);
+        string serial = Convert.ToHexString(certificate.SerialNumberBytes.Span.TrimStart((byte)0));
+        await Eventually.HoldsAsync("the audit log has the serial number", () =>
+            File.ReadAllText(audit).Contains($"\"serial\":\"{serial}\"")
+        );
+    }
+
+    // A node is such a client when it joins, and when it forwards the dashboard's requests with their credentials.
+    [Fact]
+    public async Task ServerCertificate_RevokedOrForeign_IsRefusedByANodesHttpClient()
+    {
+        TlsPaths node = _ca.IssueFiles("server", "localhost");
+        await using TestServer server = Start(node);
+        string crl = _ca.CaFile + ".crl";
+
+        Assert.Equal(HttpStatusCode.OK, await GetAsync(_ca.Policy));
+        await Assert.ThrowsAsync<HttpRequestException>(() => GetAsync(policy: null));
+        await Assert.ThrowsAsync<HttpRequestException>(() => GetAsync(_ca.Policy, node.Certificate));
+
+        async Task<HttpStatusCode> GetAsync(X509ChainPolicy? policy, params string[] revoked)
+        {
+            await File.WriteAllTextAsync(crl, RevocationLists.Of(_ca, days: 7, revoked));
+            SocketsHttpHandler handler = new() { SslOptions = { CertificateChainPolicy = policy } };
+            new RevocationFile(crl, Supervisors.Strict(), NullLogger.Instance).AddTo(handler.SslOptions);
+            using HttpClient client = new(handler);
+            return (await client.GetAsync($"https://localhost:{server.BaseAddress.Port}/livez")).StatusCode;
+        }
     }
 
     // cert-manager and others issue certificates with an empty subject (nats-io/nats-server issue 8099).

@@ -93,10 +93,12 @@ public sealed class JobFailureTests : IDisposable
             .. All.Where(job => job.Kind == JobKind.Side).Except([Job.FaultInjection, Job.ReadyNotification]),
         ];
         using RaftStoreTestCertificates ca = new("test");
+        await File.WriteAllTextAsync(_directory.PathOf("key"), new string('a', 64));
         _failing = jobs;
         await using RaftStoreServer server = await StartReadyAsync([
             .. PeerFlags(ca, "n1"),
             ("backup-to", _directory.PathOf("backups")),
+            ("backup-key-file", _directory.PathOf("key")),
             ("audit-log", _directory.PathOf("audit.log")),
         ]);
         await using RaftStoreServer joiner = await RaftStoreServer.StartAsync(

@@ -44,6 +44,7 @@ internal sealed class MemberProxy(
     private readonly Lock _gate = new();
     private HttpClient? _client;
     private TlsCredentials? _certificates;
+    private IReadOnlyDictionary<string, RevocationList>? _revocationLists;
 
     public void Map(IEndpointRouteBuilder app)
     {
@@ -192,15 +193,17 @@ internal sealed class MemberProxy(
     }
 
     /// <summary>
-    /// Returns the HTTP client, which is recreated when the peer certificates change. Like <c>--join</c>, the HTTP
-    /// client trusts the CAs of <c>--peer-tls-ca</c> if that flag is set, and the system's CAs otherwise.
+    /// Returns the HTTP client, which is recreated when the peer certificates or the revocation lists change. Like
+    /// <c>--join</c>, it trusts the CAs of <c>--peer-tls-ca</c> if that flag is set, and the system's CAs otherwise.
     /// </summary>
     private HttpClient CurrentClient()
     {
         TlsCredentials? certificates = node.PeerCertificates?.Current;
+        RevocationFile? revocations = node.Certificates.FirstOrDefault()?.Revocations;
+        IReadOnlyDictionary<string, RevocationList>? lists = revocations?.Lists;
         lock (_gate)
         {
-            if (_client is null || !ReferenceEquals(certificates, _certificates))
+            if (_client is null || !ReferenceEquals(certificates, _certificates) || lists != _revocationLists)
             {
                 SocketsHttpHandler handler = new()
                 {
@@ -218,6 +221,7 @@ internal sealed class MemberProxy(
                         : null;
                 }
 
+                revocations?.AddTo(handler.SslOptions);
                 _client?.Dispose();
                 _client = new HttpClient(handler)
                 {
@@ -225,6 +229,7 @@ internal sealed class MemberProxy(
                     MaxResponseContentBufferSize = MaxResponseBytes,
                 };
                 _certificates = certificates;
+                _revocationLists = lists;
             }
 
             return _client;
