@@ -343,7 +343,8 @@ internal static partial class NodeLog
     [LoggerMessage(
         2377,
         LogLevel.Warning,
-        "This node was gone for too long, and its cluster has removed it ({Source}). It moves its data to {Folder} in its data directory, and joins again as a spare"
+        "This node was gone for too long, and its cluster has removed it ({Source}). "
+            + "It moves its data to {Folder} in its data directory, and joins again as a spare"
     )]
     public static partial void Evicted(ILogger log, string source, string folder);
 

@@ -157,7 +157,7 @@ public enum HandshakeRefusal
     /// </summary>
     Duplicate = 9,
 
-    /// <summary>The sender was removed because it stayed dead, and the cluster has a quorum. It may join again.</summary>
+    /// <summary>The sender was removed for its silence, and the cluster has a quorum. It may join again.</summary>
     Evicted = 10,
 }
 

@@ -25,7 +25,7 @@ public sealed class Configuration
     /// </summary>
     public const int MaxWantedVoters = 15;
 
-    /// <summary>How many ids <see cref="Evicted"/> remembers. They are part of every configuration in the log.</summary>
+    /// <summary>How many ids <see cref="Evicted"/> remembers. Every configuration in the log has them.</summary>
     public const int MaxEvicted = 256;
 
     private readonly ImmutableArray<NodeId> _ids;

@@ -27,7 +27,7 @@ public sealed record Member(NodeId Id, string Name, string PeerAddress, string C
     public bool AutoPromote { get; init; }
 
     /// <summary>
-    /// True for a learner that votes only if <see cref="VoterLayout"/> chooses it (ADR 54). During a change of voters,
+    /// True for a learner that votes only if the leader chooses it (ADR 54). During a change of voters,
     /// it also marks a leaving voter that stays as a spare.
     /// </summary>
     public bool IsSpare { get; init; }

@@ -26,7 +26,8 @@ internal static class LearnerNotes
             "vacancy" when cluster.Members.Any(member => member.Role == "voter" && member.Name == learner.Name) =>
                 "has the name of a voter, so it can replace only that voter. To use it for any other, empty its directory and give it another --name",
             "vacancy" =>
-                "waits as a spare until a voter stops or has been gone for --dead-member-timeout, or until its zone needs a voter. For more voters, run kvctl settings set voters=NUMBER",
+                "waits as a spare until a voter stops or has been gone for --dead-member-timeout, or until its zone needs a voter. "
+                    + "For more voters, run kvctl settings set voters=NUMBER",
             _ => null,
         };
 }

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Text.Json;
 using RaftStore.Testing;
 
@@ -232,6 +233,8 @@ public sealed class MachineReplacementTests : IDisposable
     private async Task<List<string>> WriteAsync(CancellationToken stop)
     {
         List<string> acknowledged = [];
+        Stopwatch pause = Stopwatch.StartNew();
+        long longestPauseMs = 0;
         using PeriodicTimer pace = new(TimeSpan.FromMilliseconds(20));
         for (int number = 0; !stop.IsCancellationRequested; number++)
         {
@@ -241,11 +244,14 @@ public sealed class MachineReplacementTests : IDisposable
             if (response.Outcome == Outcome.Done)
             {
                 acknowledged.Add(key);
+                longestPauseMs = Math.Max(longestPauseMs, pause.ElapsedMilliseconds);
+                pause.Restart();
             }
 
             await pace.WaitForNextTickAsync(CancellationToken.None);
         }
 
+        TestContext.Current.TestOutputHelper?.WriteLine($"writes paused for at most {longestPauseMs} ms");
         return acknowledged;
     }
 

@@ -1,7 +1,8 @@
 using System.Numerics;
 using RaftStore.Raft.Membership;
+using RaftStore.Raft.Roles;
 
-namespace RaftStore.Raft.Tests.Membership;
+namespace RaftStore.Raft.Tests.Roles;
 
 /// <summary>
 /// Checks the rule for who votes in every state of up to seven members in three zones, against a search of all sets of

@@ -1,6 +1,7 @@
+using RaftStore.Raft.Membership;
 using RaftStore.Raft.Quorum;
 
-namespace RaftStore.Raft.Membership;
+namespace RaftStore.Raft.Roles;
 
 /// <summary>How fit a member is for a vote, from worst to best.</summary>
 internal enum Fitness
