@@ -249,7 +249,14 @@ public sealed partial class RaftNode
     /// <exception cref="RaftInvariantException">The token does not belong to any persist request.</exception>
     public void Persisted(PersistToken token)
     {
+        bool wasVoting = !_state.Output.IsHardStateDurable && !_state.HardState.VotedFor.IsNone;
         _state.Persisted(token);
+        if (wasVoting && _state.Output.IsHardStateDurable)
+        {
+            // Nobody could hear of the vote until now.
+            _state.Election.ResetAfterVote();
+        }
+
         Become(_role.Persisted());
     }
 

@@ -18,7 +18,6 @@ internal sealed class DurabilityTracker(long durableIndex)
     private long _lastCompletedToken;
 
     private long _lastCompletedMs;
-    private long _lastSyncMs;
 
     /// <summary>The last entry that is durable here and has not been replaced since.</summary>
     public long DurableIndex { get; private set; } = durableIndex;
@@ -43,6 +42,9 @@ internal sealed class DurabilityTracker(long durableIndex)
     /// shorter one keeps a single slow sync from marking the disk as slow.
     /// </summary>
     public long SyncMs { get; private set; }
+
+    /// <summary>The last wait for the disk, in milliseconds.</summary>
+    public long LastSyncMs { get; private set; }
 
     /// <summary>
     /// Records that a request went to the disk. Once the request is done, the log on disk ends at
@@ -81,8 +83,8 @@ internal sealed class DurabilityTracker(long durableIndex)
         if (done > 0)
         {
             long syncMs = nowMs - StalledSinceMs;
-            SyncMs = Math.Min(_lastSyncMs, syncMs);
-            _lastSyncMs = syncMs;
+            SyncMs = Math.Min(LastSyncMs, syncMs);
+            LastSyncMs = syncMs;
             _lastCompletedMs = nowMs;
         }
 

@@ -112,10 +112,10 @@ internal abstract class Role(CoreState state)
     /// </summary>
     protected Role StartCampaign()
     {
-        if (State.IsDiskStuck || !State.MayCampaign)
+        if (State.IsDiskStuck || !State.Output.IsHardStateDurable || !State.MayCampaign)
         {
-            // Do not start a new term if the node may not campaign, or if its disk is stuck and could not persist its
-            // vote.
+            // Do not start a new term if the node may not campaign, or if its disk is stuck, or has not even
+            // stored the last one.
             State.Election.Reset();
 
             // A read replica never campaigns, but must still forget a silent leader, so that its clients learn that it

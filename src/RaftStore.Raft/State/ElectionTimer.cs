@@ -36,13 +36,15 @@ internal sealed class ElectionTimer(RaftOptions options, CoreState state)
     }
 
     /// <summary>
-    /// Starts the timeout of an election in which this node has voted, maybe for itself. An election takes two syncs,
-    /// however slow they are. So the second one in a row gets twice the time, the third three times, and so on.
+    /// Starts the timeout of an election in which this node has voted, maybe for itself. The other votes must be synced
+    /// too, which probably takes as long as it did here. In case it takes longer, the second election in a row gets
+    /// twice the time, the third three times, and so on.
     /// </summary>
     public void ResetAfterVote()
     {
-        _yields = 0;
-        Wait(factor: Math.Max(1, state.TermsSinceCommit));
+        Reset();
+        long timeoutMs = (_deadlineMs - state.NowMs) * Math.Max(1, state.TermsSinceCommit);
+        _deadlineMs = state.NowMs + timeoutMs + Math.Min(state.Durability.LastSyncMs, options.StallTimeoutMs);
     }
 
     /// <summary>
@@ -67,7 +69,6 @@ internal sealed class ElectionTimer(RaftOptions options, CoreState state)
     /// <summary>Shortens the running timeout of a node that has just restarted.</summary>
     public void Shorten() => _deadlineMs = state.NowMs + ((_deadlineMs - state.NowMs) / RestartDivisor);
 
-    private void Wait(long factor = 1) =>
-        _deadlineMs =
-            state.NowMs + (factor * _prng.NextBetween(options.MinElectionTimeoutMs, options.MaxElectionTimeoutMs));
+    private void Wait() =>
+        _deadlineMs = state.NowMs + _prng.NextBetween(options.MinElectionTimeoutMs, options.MaxElectionTimeoutMs);
 }

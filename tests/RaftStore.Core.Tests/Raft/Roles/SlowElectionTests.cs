@@ -9,9 +9,10 @@ namespace RaftStore.Raft.Tests.Roles;
 public sealed class SlowElectionTests
 {
     [Theory]
-    [InlineData(3, 1200, 30_000)]
-    [InlineData(5, 1200, 30_000)]
-    [InlineData(3, 3000, 120_000)]
+    [InlineData(3, 1200, 15_000)]
+    [InlineData(3, 2400, 30_000)]
+    [InlineData(5, 2400, 30_000)]
+    [InlineData(3, 8000, 200_000)]
     public void Election_AllDisksSlow_EndsAndSoDoesTheNext(int size, int syncMs, int withinMs)
     {
         for (ulong seed = 1; seed <= 20; seed++)
@@ -21,7 +22,7 @@ public sealed class SlowElectionTests
             TestMember leader = cluster.WaitForLeader(withinMs);
             long term = leader.Raft!.Term;
 
-            cluster.Agree("x", size - 1);
+            cluster.Agree("x", size - 1, withinMs);
 
             Assert.Equal(term, cluster.HighestTerm);
         }
@@ -30,16 +31,17 @@ public sealed class SlowElectionTests
     [Fact]
     public void Timeout_AfterSlowElections_ShrinksAgain()
     {
-        InMemoryCluster cluster = new(size: 3, seed: 1) { DiskMs = 3000, MeasuresRoundTrips = true };
-        TestMember leader = cluster.WaitForLeader(withinMs: 120_000);
-        long term = cluster.HighestTerm;
-        Assert.InRange(term, 3, long.MaxValue);
+        InMemoryCluster cluster = new(size: 3, seed: 1) { DiskMs = 10_000, MeasuresRoundTrips = true };
+        cluster.WaitForLeader(withinMs: 300_000);
+        Assert.InRange(cluster.HighestTerm, 3, long.MaxValue);
         cluster.DiskMs = 1;
-        cluster.Agree("x", 3);
+        cluster.Agree("x", 3, withinMs: 60_000);
+        cluster.Agree("y", 3);
 
         // No vote arrives, so the next election fails, and only its timeout starts another.
         cluster.Filter = message => message is not Protocol.VoteResponse;
-        cluster.Crash(leader);
+        long term = cluster.HighestTerm;
+        cluster.Crash(cluster.WaitForLeader());
         cluster.RunUntil(() => cluster.Present.Any(member => member.Raft?.Term > term), withinMs: 5000);
 
         cluster.RunUntil(() => cluster.Present.Any(member => member.Raft?.Term > term + 1), withinMs: 2200);
