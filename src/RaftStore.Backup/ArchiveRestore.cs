@@ -1,6 +1,7 @@
 using RaftStore.Kv.Archive;
 using RaftStore.Kv.Store;
 using RaftStore.Node.Recovery;
+using RaftStore.Raft.Membership;
 
 namespace RaftStore.Backup;
 
@@ -11,7 +12,13 @@ namespace RaftStore.Backup;
 /// What the operator should know: damaged files that were not needed, where the archive ends, and any doubts that were
 /// allowed.
 /// </param>
-public sealed record RestoredStore(KvStore Store, EntryId LastEntry, IReadOnlyList<string> Warnings);
+/// <param name="Members">The members at the time of the full backup.</param>
+public sealed record RestoredStore(
+    KvStore Store,
+    EntryId LastEntry,
+    IReadOnlyList<string> Warnings,
+    Configuration Members
+);
 
 /// <summary>
 /// One run of <see cref="BackupArchive.Restore"/>: loads a full backup, and replays change files up to the restore
@@ -89,11 +96,11 @@ internal sealed class ArchiveRestore(BackupArchive archive, RestorePoint point, 
             plan = catalog.Plan(point);
         }
 
-        (KvStore store, EntryId last) = Read(plan[0], reader =>
+        (KvStore store, EntryId last, Configuration members) = Read(plan[0], reader =>
         {
             KvStore loaded = BackupFile.Load(reader, plan[0].Path, progress);
             BackupArchive.CheckName(plan[0], after: null, loaded.Current.Revision);
-            return (loaded, reader.Metadata.LastIncluded);
+            return (loaded, reader.Metadata.LastIncluded, reader.Metadata.Configuration);
         });
         try
         {
@@ -138,7 +145,7 @@ internal sealed class ArchiveRestore(BackupArchive archive, RestorePoint point, 
                 CheckEnd(catalog, plan);
             }
 
-            return new RestoredStore(store, last, [.. _warnings]);
+            return new RestoredStore(store, last, [.. _warnings], members);
         }
         catch
         {

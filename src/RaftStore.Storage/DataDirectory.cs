@@ -40,6 +40,9 @@ public sealed record NodeIdentity(
     /// <summary>The instance id that this node sent in its join request; 0 for an initial member.</summary>
     public ulong Instance { get; init; }
 
+    /// <summary>The cluster's ancestors and successors, and whether this node may serve.</summary>
+    public Lineage Lineage { get; init; } = Lineage.None;
+
     /// <summary>
     /// True if the node joined as a read replica. The role is fixed for the lifetime of this identity.
     /// </summary>

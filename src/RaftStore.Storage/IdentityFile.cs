@@ -55,6 +55,11 @@ internal static class IdentityFile
             };
         }
 
+        if (identity.Lineage != Lineage.None)
+        {
+            record = record with { Lineage = ToRecord(identity.Lineage) };
+        }
+
         // Cut off the closing "\n}" of the JSON object, so that the checksum can be appended as the last property.
         byte[] covered = JsonSerializer.SerializeToUtf8Bytes(record, IdentityJson.Default.IdentityRecord)[..^2];
         return [.. covered, .. EncodeEnd(covered)];
@@ -135,6 +140,23 @@ internal static class IdentityFile
             IsReadReplica = record.ReadReplica,
         };
 
+    private static LineageRecord ToRecord(Lineage lineage) =>
+        new(
+            lineage.Standing,
+            [.. lineage.Ancestors.Select(cluster => cluster.ToString())],
+            [.. lineage.FormerAddresses],
+            [.. lineage.Successors.Select(cluster => cluster.ToString())]
+        );
+
+    private static Lineage ToLineage(LineageRecord record) =>
+        new()
+        {
+            Standing = record.Standing,
+            Ancestors = [.. record.Ancestors.Select(text => new ClusterId(FromHex(text)))],
+            FormerAddresses = [.. record.FormerAddresses],
+            Successors = [.. record.Successors.Select(text => new ClusterId(FromHex(text)))],
+        };
+
     private static NodeIdentity Read(string path, JsonElement root)
     {
         int format = root.GetProperty("format").GetInt32();
@@ -171,6 +193,7 @@ internal static class IdentityFile
         )
         {
             Instance = FromHex(record.Instance),
+            Lineage = record.Lineage is null ? Lineage.None : ToLineage(record.Lineage),
         };
     }
 
@@ -181,7 +204,7 @@ internal static class IdentityFile
         ulong.Parse(text ?? "0", NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture);
 }
 
-/// <summary>The fields of <c>identity.json</c>. Only a node that has joined later has the optional ones.</summary>
+/// <summary>The fields of <c>identity.json</c>.</summary>
 internal sealed record IdentityRecord(
     int Format,
     string Cluster,
@@ -192,7 +215,16 @@ internal sealed record IdentityRecord(
     MemberRecord[]? Learners = null,
     uint NextId = 0,
     int? WantedVoters = null,
-    string? Instance = null
+    string? Instance = null,
+    LineageRecord? Lineage = null
+);
+
+/// <summary>A <see cref="Storage.Lineage"/> in <c>identity.json</c>.</summary>
+internal sealed record LineageRecord(
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] Standing Standing,
+    string[] Ancestors,
+    string[] FormerAddresses,
+    string[] Successors
 );
 
 /// <summary>
@@ -216,6 +248,7 @@ internal readonly record struct MemberRecord(
 [JsonSourceGenerationOptions(
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingDefault,
+    UseStringEnumConverter = true,
     WriteIndented = true,
     NewLine = "\n",
     RespectNullableAnnotations = true,

@@ -140,7 +140,7 @@ internal static partial class Program
                     server.ReloadCertificates();
                 });
                 server.Stopping.Register(() =>
-                    Notify(server.WantsToRejoin ? "STATUS=Joining the cluster again" : "STOPPING=1", log)
+                    Notify(server.WantsToRejoin ? "STATUS=Starting again" : "STOPPING=1", log)
                 );
                 server.Supervisor.Start(Job.ReadyNotification, () => NotifyWhenReadyAsync(server, log));
                 await using CancellationTokenRegistration stopping = stop.Token.Register(server.BeginShutdown);

@@ -57,6 +57,7 @@ internal sealed class Bootstrapper : IDisposable
     /// <summary>Returns the cluster's members; null until this node is one of them.</summary>
     private Func<Configuration>? _members;
 
+    private ForeignNodeFinder? _foreignNodes;
     private ImmutableArray<string> _joinUrls;
     private bool _isStopped; // under _gate
 
@@ -124,7 +125,13 @@ internal sealed class Bootstrapper : IDisposable
         bool areMembersKnown = identity is not null || (settings.Join.IsEmpty && discovery is null);
         _state = new BootstrapState(self, discovery, identity, areMembersKnown ? initialMembers : null);
         Acceptor = new PeerAcceptor(_self, RespondToProbe, network.Limits, network.Sockets, network.Log);
-        if (_state.InitialMembers is { } list)
+        if (IsFormed)
+        {
+            // Other nodes must learn of this cluster even while the node loads its data, or may not run at all. Initial
+            // members are refused until it runs, because it cannot tell them yet whether they are expected.
+            _state.BecameMember(identity!.Cluster, identity.Node);
+        }
+        else if (_state.InitialMembers is { } list)
         {
             OpenBootstrap(list, identity);
         }
@@ -137,6 +144,9 @@ internal sealed class Bootstrapper : IDisposable
     public string Detail =>
         Volatile.Read(ref _join)?.Detail
         ?? (Volatile.Read(ref _bootstrap)?.Detail is { Length: > 0 } detail ? detail : _discovery?.Detail ?? "");
+
+    /// <summary>Null until <see cref="LookForOtherClusters"/> is called.</summary>
+    public ForeignNodeFinder? ForeignNodes => Volatile.Read(ref _foreignNodes);
 
     private bool IsFormed => _identity is { State: BootstrapPhase.Formed };
 
@@ -167,6 +177,22 @@ internal sealed class Bootstrapper : IDisposable
             _bootstrap!.Start(OnBootstrapped);
             _environment.Start(Job.Discovery, WaitToBeAddedAsync);
         }
+    }
+
+    /// <summary>Creates <see cref="ForeignNodes"/> unless it exists, and lets it add to the responses to probes.</summary>
+    /// <param name="members">The members on the disk.</param>
+    /// <param name="save">Makes a new identity durable.</param>
+    public ForeignNodeFinder LookForOtherClusters(
+        NodeIdentity identity,
+        Configuration members,
+        Action<NodeIdentity> save
+    )
+    {
+        ForeignNodeFinder finder = ForeignNodes ?? new(_settings, identity, members, Save, _environment, _log);
+        Volatile.Write(ref _foreignNodes, finder);
+        return finder;
+
+        void Save(Lineage lineage) => save(identity with { Lineage = lineage });
     }
 
     /// <summary>Passes the connections of members to the running node's transport from now on.</summary>
@@ -226,11 +252,14 @@ internal sealed class Bootstrapper : IDisposable
         }
     }
 
-    private PeerInfo RespondToProbe(string asker, string address) =>
-        _state.RespondToProbe(asker, address, _environment.NowMs) with
+    private PeerInfo RespondToProbe(string asker, string address)
+    {
+        PeerInfo self = _state.RespondToProbe(asker, address, _environment.NowMs) with
         {
             ExpectsSender = Volatile.Read(ref _members) is { } members && Expects(members(), asker, address),
         };
+        return ForeignNodes?.Describe(self) ?? self;
+    }
 
     /// <summary>
     /// A cluster expects the learners that an operator has added. A cluster that began with this node alone, as a

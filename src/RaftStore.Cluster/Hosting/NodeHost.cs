@@ -5,6 +5,7 @@ using RaftStore.Cluster.Settings;
 using RaftStore.Cluster.Tls;
 using RaftStore.Cluster.Transport;
 using RaftStore.Node;
+using RaftStore.Node.Recovery;
 using RaftStore.Node.Runtime;
 using RaftStore.Node.Threads;
 using RaftStore.Storage;
@@ -62,7 +63,6 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     private PeerListener? _listener;
     private Bootstrapper? _bootstrapper;
     private RunningNode? _running;
-    private ForeignNodeFinder? _foreignNodes;
     private MembersView? _members;
     private Task? _stopping; // written under _gate
     private Task? _transfer; // under _gate
@@ -164,7 +164,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
         {
             NodePhase.Running => "",
             NodePhase.Stopping => "the node is shutting down",
-            _ => WaitsFor ?? _progress.Detail,
+            _ => Finder?.Obstacle ?? WaitsFor ?? _progress.Detail,
         };
 
     /// <summary>What a node without a cluster is waiting for; null if the node is only loading its own data.</summary>
@@ -190,7 +190,10 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
         new[] { ClientCertificates, PeerCertificates }.OfType<TlsFiles>();
 
     /// <inheritdoc/>
-    public override ForeignNodes ForeignNodes => Volatile.Read(ref _foreignNodes)?.Found ?? ForeignNodes.None;
+    public override ForeignNodes ForeignNodes => Finder?.Found ?? ForeignNodes.None;
+
+    /// <inheritdoc/>
+    public override Standing Standing => Finder?.Standing ?? Standing.Serving;
 
     /// <summary>The open data directory. Use this only after <see cref="StartAsync"/>.</summary>
     internal DataDirectory DataDirectory => _directory!;
@@ -235,7 +238,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
 
     /// <summary>
     /// True if this node is stopping because it was removed for its silence. It joins again if a new <c>NodeHost</c> is
-    /// started on the same data directory.
+    /// started on the same data directory. A superseded node asks for a new start too, but only to tell its peers.
     /// </summary>
     public bool WantsToRejoin { get; private set; }
 
@@ -272,14 +275,16 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
 
     private RunningNode? Running => Volatile.Read(ref _running);
 
+    private ForeignNodeFinder? Finder => Volatile.Read(ref _bootstrapper)?.ForeignNodes;
+
     /// <summary>
     /// Opens and locks the data directory and starts listening for peers. Forming or joining a cluster continues in the
-    /// background.
+    /// background, and so does the wait of a node that is held.
     /// </summary>
     /// <exception cref="DataDirectoryException">The directory cannot be used.</exception>
     /// <exception cref="StorageIoException">The disk refused an operation.</exception>
     /// <exception cref="IOException">The peer address cannot be bound.</exception>
-    public Task StartAsync() => Offload.RunAsync(Start);
+    public Task StartAsync() => Offload.RunAsync(OpenAsync);
 
     /// <summary>
     /// Sets the advertised URL to the bound URL if <c>--listen</c> specified port 0. Call this method before
@@ -346,7 +351,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     /// </summary>
     public async Task LeaveIfWantedAsync()
     {
-        if (Running is not { Replica: var replica } running || Volatile.Read(ref _isRemoved) != 0)
+        if (Running is not { Replica: var replica } running || Volatile.Read(ref _isRemoved) != 0 || Standing == Standing.Superseded)
         {
             return;
         }
@@ -401,7 +406,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     /// </summary>
     private void Cancel(CancellationTokenSource source) => Supervisor.TryRun(Job.Callback, source.Cancel);
 
-    private void Start()
+    private async Task OpenAsync()
     {
         Configuration initialMembers = InitialCluster.Create(
             _settings.InitialMembers.Select(initialMember => (initialMember.Name, initialMember.PeerAddress))
@@ -440,11 +445,8 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
             PeerAddress = _listener.Address;
             if (isFormed)
             {
-                Run(identity!, environment);
-                if (_progress.IsAbandoned)
-                {
-                    return;
-                }
+                await ResumeAsync(identity!, environment).ConfigureAwait(false);
+                return;
             }
 
             // Listen before asking to join: the cluster checks first whether this node responds.
@@ -456,6 +458,68 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
             Close();
             throw;
         }
+    }
+
+    /// <summary>Runs a node that has data, unless it has to leave the clients to an ancestor or a successor.</summary>
+    private async Task ResumeAsync(NodeIdentity identity, BootstrapEnvironment environment)
+    {
+        Configuration members = NodeRecovery.ReadMembers(Files, _directory!, identity);
+        ForeignNodeFinder finder = _bootstrapper!.LookForOtherClusters(identity, members, SaveIdentity);
+
+        // Listen before asking. Of two nodes that start at the same time, at least one then finds the other.
+        _listener!.Start();
+        if (await finder.MayStartAsync().ConfigureAwait(false))
+        {
+            Begin();
+            return;
+        }
+
+        environment.Start(Job.Startup, async () =>
+        {
+            if (await finder.WaitToStartAsync(Stopping))
+            {
+                Begin();
+            }
+        });
+
+        void Begin()
+        {
+            Run(identity, environment);
+            if (Running is not null)
+            {
+                _bootstrapper.Begin();
+            }
+        }
+    }
+
+    /// <summary>Does nothing once the node is stopping, because another process may then own the directory.</summary>
+    private void SaveIdentity(NodeIdentity identity)
+    {
+        lock (_lifecycle)
+        {
+            if (Volatile.Read(ref _stopping) is not null)
+            {
+                return;
+            }
+
+            try
+            {
+                _directory!.WriteIdentity(identity);
+            }
+            catch (StorageIoException failure)
+                when (Running is not null && identity.Lineage.Standing == Standing.Superseded)
+            {
+                // A superseded node must stop even if it cannot record why.
+                Fail(failure);
+            }
+        }
+    }
+
+    /// <summary>Stops a running node that has met its successor. It starts again, but only to respond to probes.</summary>
+    private void OnSuperseded()
+    {
+        WantsToRejoin = !Stopping.IsCancellationRequested;
+        BeginShutdown();
     }
 
     /// <summary>Says how this node finds its cluster, for the log.</summary>
@@ -576,16 +640,19 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
             }
 
             PeerTransport transport = running.Transport;
-            ForeignNodeFinder finder = new(
-                _settings,
-                transport.Self,
-                () => transport.Members,
-                transport.HasConnectionFrom,
-                environment,
-                _log
-            );
-            Volatile.Write(ref _foreignNodes, finder);
-            environment.Start(Job.Discovery, () => finder.RunAsync(Stopping));
+            ForeignNodeFinder finder = _bootstrapper.LookForOtherClusters(identity, transport.Members, SaveIdentity);
+            try
+            {
+                finder.Enter(running.Replica, transport.HasConnectionFrom);
+            }
+            catch (StorageIoException)
+            {
+                running.Stop(TimeSpan.Zero);
+                running.Dispose();
+                throw;
+            }
+
+            environment.Start(Job.Discovery, () => finder.RunAsync(OnSuperseded, Stopping));
 
             // The node dials as soon as it runs, so a peer can refuse it before _running is set. Fail then had no node
             // to halt, so halt it here.
@@ -603,7 +670,8 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     /// <summary>Begins the shutdown of a node that was removed from its cluster. Only the first call counts.</summary>
     private void OnRemoved(Removal removal)
     {
-        if (Interlocked.Exchange(ref _isRemoved, 1) != 0)
+        // A superseded node keeps its data, whatever its old cluster says.
+        if (Standing == Standing.Superseded || Interlocked.Exchange(ref _isRemoved, 1) != 0)
         {
             return;
         }
@@ -761,7 +829,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
 
         // A removed read replica, and a node that joins again, clear the directory before they unlock it.
         using DataDirectory? directory = _directory;
-        bool isCleared = WantsToRejoin || (_settings.IsReadReplica && Volatile.Read(ref _isRemoved) != 0);
+        bool isCleared = Volatile.Read(ref _isRemoved) != 0 && (WantsToRejoin || _settings.IsReadReplica);
         if (isCleared && directory?.Identity is not null)
         {
             try

@@ -5,6 +5,7 @@ using RaftStore.Cluster.Settings;
 using RaftStore.Cluster.Tls;
 using RaftStore.Node;
 using RaftStore.Node.Runtime;
+using RaftStore.Storage;
 
 namespace RaftStore.Cluster.Hosting;
 
@@ -78,6 +79,9 @@ internal abstract class ReplicaHost
 
     /// <inheritdoc cref="ForeignNodeFinder.Found"/>
     public virtual ForeignNodes ForeignNodes => ForeignNodes.None;
+
+    /// <inheritdoc cref="Lineage.Standing"/>
+    public virtual Standing Standing => Standing.Serving;
 
     /// <summary>True if this node is a read replica; false before the node has started.</summary>
     public bool IsReadReplica => Started is { Identity.IsReadReplica: true };

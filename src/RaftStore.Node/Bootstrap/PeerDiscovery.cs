@@ -203,6 +203,13 @@ public sealed class PeerDiscovery(string name, string peerAddress, ulong incarna
             return null;
         }
 
+        // A node that is superseded or has never served must not keep this one from joining the cluster that serves.
+        PeerInfo[] serving = [.. formed.Where(node => node.Lineage.Standing == Standing.Serving)];
+        if (serving.Length > 0)
+        {
+            formed = serving;
+        }
+
         if (formed.Select(node => node.Cluster).Distinct().Count() > 1)
         {
             return Wait(

@@ -57,4 +57,13 @@ public sealed record PeerInfo
 
     /// <summary>The newest rules version that the node supports.</summary>
     public RulesVersion MaxRulesVersion { get; init; }
+
+    /// <summary>The node's lineage. Its former addresses are not sent.</summary>
+    public Lineage Lineage { get; init; } = Lineage.None;
+
+    /// <summary>True if the node serves: it has a leader, and is connected to a majority of the voters.</summary>
+    public bool HasQuorum { get; init; }
+
+    /// <summary>The number of voters in the node's cluster; 0 if the node is not one of them.</summary>
+    public int Voters { get; init; }
 }

@@ -25,6 +25,11 @@ public static class ProbeResponse
             Firm = self.IsFirm,
             UnboundAddresses = [.. self.UnboundAddresses],
             ExpectsSender = self.ExpectsSender,
+            Standing = self.Lineage.Standing,
+            Ancestors = [.. self.Lineage.Ancestors.Select(cluster => cluster.Value)],
+            Successors = [.. self.Lineage.Successors.Select(cluster => cluster.Value)],
+            HasQuorum = self.HasQuorum,
+            Voters = self.Voters,
         };
     }
 
@@ -41,6 +46,8 @@ public static class ProbeResponse
             NodeName.IsValid(response.Name)
             && response.ClientAddress.Length <= HandshakeRules.MaxClientAddressLength
             && response.PeerAddress.Length <= BootstrapCodec.MaxAddressLength
+            && response.Ancestors.Length <= Lineage.MaxClusters
+            && response.Successors.Length <= Lineage.MaxClusters
             && response.Expect <= BootstrapCodec.MaxInitialMembers
             && response.InitialMembers.Length <= BootstrapCodec.MaxInitialMembers
             && response.InitialMembers.All(member =>
@@ -74,6 +81,14 @@ public static class ProbeResponse
             UnboundAddresses = response.UnboundAddresses,
             ExpectsSender = response.ExpectsSender,
             MaxRulesVersion = (RulesVersion)response.MaxRulesVersion,
+            Lineage = new Lineage
+            {
+                Standing = response.Standing,
+                Ancestors = [.. response.Ancestors.Select(value => new ClusterId(value))],
+                Successors = [.. response.Successors.Select(value => new ClusterId(value))],
+            },
+            HasQuorum = response.HasQuorum,
+            Voters = response.Voters,
         };
     }
 }

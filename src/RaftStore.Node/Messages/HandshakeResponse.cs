@@ -95,6 +95,26 @@ public sealed record HandshakeResponse
     /// <summary>The newest <see cref="Kv.RulesVersion"/> that the acceptor supports.</summary>
     [ProtoMember(19)]
     public int MaxRulesVersion { get; init; }
+
+    /// <summary>Whether the acceptor may serve. Fields 20 to 24 are set only in responses to a probe.</summary>
+    [ProtoMember(20)]
+    public Standing Standing { get; init; }
+
+    /// <inheritdoc cref="Lineage.Ancestors"/>
+    [ProtoMember(21, DataFormat = DataFormat.FixedSize)]
+    public ImmutableArray<ulong> Ancestors { get; init; } = [];
+
+    /// <inheritdoc cref="Lineage.Successors"/>
+    [ProtoMember(22, DataFormat = DataFormat.FixedSize)]
+    public ImmutableArray<ulong> Successors { get; init; } = [];
+
+    /// <inheritdoc cref="Bootstrap.PeerInfo.HasQuorum"/>
+    [ProtoMember(23)]
+    public bool HasQuorum { get; init; }
+
+    /// <inheritdoc cref="Bootstrap.PeerInfo.Voters"/>
+    [ProtoMember(24)]
+    public int Voters { get; init; }
 }
 
 /// <summary>One entry in a list of initial members.</summary>

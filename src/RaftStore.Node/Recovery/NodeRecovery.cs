@@ -107,6 +107,51 @@ public static class NodeRecovery
         return new RecoveredNode(start, log, found);
     }
 
+    /// <summary>Reads the members as of the last entry, without loading the store or changing any file.</summary>
+    /// <returns>The last members that could be read. <see cref="Recover"/> reports what is wrong with the files.</returns>
+    public static Configuration ReadMembers(IFileSystem files, DataDirectory directory, NodeIdentity identity)
+    {
+        Configuration members = identity.InitialMembers;
+        try
+        {
+            SnapshotMetadata? snapshot = SnapshotStore
+                .OpenReadOnly(files, directory.SnapshotPath, identity.Cluster, directory.Keys)
+                .Latest?.Metadata;
+            members = snapshot?.Configuration ?? members;
+            RecoveredLog log = WriteAheadLog.Read(
+                files,
+                directory.WalPath,
+                identity.Cluster,
+                new WalOptions { Keys = directory.Keys },
+                snapshot?.LastIncluded ?? EntryId.Zero,
+                new ReplaySink(Note, (_, _) => { })
+            );
+            foreach (EntryBatch batch in log.Batches)
+            {
+                Note(batch);
+            }
+        }
+        catch (StorageException)
+        {
+            // The start reads the same files next, and its error says more.
+        }
+
+        return members;
+
+        void Note(EntryBatch batch)
+        {
+            if (batch.Kind != EntryKind.Configuration)
+            {
+                return;
+            }
+
+            foreach (Entry entry in batch)
+            {
+                members = entry.DecodeConfiguration();
+            }
+        }
+    }
+
     /// <summary>
     /// The checkpoint that a replay must match. A quarantined node has no checkpoint, because its recorded hash is
     /// known to be wrong.

@@ -116,8 +116,10 @@ public sealed record QuorumLossRecovery
     /// </exception>
     public void Replace(IFileSystem files, DataDirectory directory, RestoredCluster plan)
     {
+        IEnumerable<string> addresses = Members.Members.Select(member => member.PeerAddress);
+        RestoredCluster successor = plan with { Lineage = Identity.Lineage.Descend(Identity.Cluster, addresses) };
         directory.DiscardReplacement();
-        plan.Write(files, directory.ReplacementPath, Store, Last.Term, keys: directory.Keys);
+        successor.Write(files, directory.ReplacementPath, Store, Last.Term, keys: directory.Keys);
         directory.CommitReplacement();
     }
 

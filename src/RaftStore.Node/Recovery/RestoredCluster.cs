@@ -33,6 +33,9 @@ public sealed record RestoredCluster(ClusterId Cluster, string Name, string Peer
     /// </summary>
     private const ulong InheritedBits = 0xFFFF_FFFF_0000_0000;
 
+    /// <summary>The clusters that this one descends from; none if its data comes from etcd.</summary>
+    public Lineage Lineage { get; init; } = Lineage.None;
+
     /// <summary>The command line that starts the member; see <see cref="PeerFlags"/>.</summary>
     /// <param name="path">The member's data directory.</param>
     /// <param name="keyFile">The key file that encrypts the directory; null for none.</param>
@@ -161,6 +164,9 @@ public sealed record RestoredCluster(ClusterId Cluster, string Name, string Peer
                 BootstrapPhase.Formed,
                 members
             )
+            {
+                Lineage = Lineage,
+            }
         );
     }
 }

@@ -421,7 +421,7 @@ internal sealed class HealthService(
 
     /// <summary>
     /// Serves two checks, of which at most one fails. Nodes of another cluster take this node out of service only if
-    /// they are at least as many as its own cluster's remaining voters.
+    /// they are strangers, and at least as many as its own cluster's remaining voters.
     /// </summary>
     private HealthFault? FindForeignNodes(bool isOutnumbered)
     {
@@ -434,11 +434,19 @@ internal sealed class HealthService(
         string text = isOutnumbered
             ? "Another cluster runs at the addresses of this node's peers, so clients may get different answers"
             : "A node of another cluster runs at a peer's address";
+        if (!isOutnumbered && found.Nodes.Any(other => other.IsRival))
+        {
+            text =
+                "A cluster and its successor both serve, so clients may get different answers. Neither stops by itself";
+        }
+
         return new(
             text,
             string.Join(
                 ", ",
-                found.Nodes.Select(other => $"{other.Name} at {other.Address} is in cluster {other.Cluster}")
+                found.Nodes.Select(other =>
+                    $"{other.Name} at {other.Address} is in cluster {other.Cluster}{other.Note}"
+                )
             )
         );
     }

@@ -75,6 +75,18 @@ internal sealed class NodeService(ReplicaHost host, ServerSettings settings)
     /// <inheritdoc cref="NodeHost.PhaseDetail"/>
     public string PhaseDetail => Machine.PhaseDetail;
 
+    /// <summary>
+    /// <c>held</c> or <c>superseded</c> if this node leaves the clients to another cluster, so that no request should
+    /// wait for its start; otherwise null.
+    /// </summary>
+    public string? StandsAside =>
+        host.Standing switch
+        {
+            Storage.Standing.Held => "held",
+            Storage.Standing.Superseded => "superseded",
+            _ => null,
+        };
+
     /// <inheritdoc cref="NodeHost.WaitsFor"/>
     public string? WaitsFor => Machine.WaitsFor;
 

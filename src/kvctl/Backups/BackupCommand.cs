@@ -378,6 +378,7 @@ internal sealed class BackupCommand
             session,
             into,
             catalog.Cluster,
+            restored.Members.Members,
             restored.LastEntry,
             catalog.LastRevision,
             store

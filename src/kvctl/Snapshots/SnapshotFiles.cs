@@ -9,6 +9,7 @@ using RaftStore.Node.Bootstrap;
 using RaftStore.Node.Recovery;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
+using RaftStore.Storage;
 using RaftStore.Storage.Encryption;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;
@@ -107,6 +108,7 @@ internal static class SnapshotFiles
                     session,
                     target,
                     backup?.Cluster ?? ClusterId.None,
+                    backup?.Metadata.Configuration.Members ?? [],
                     backup?.Metadata.LastIncluded ?? new EntryId(Index: 1, Term: 1),
                     store.Current.Revision,
                     store
@@ -118,6 +120,7 @@ internal static class SnapshotFiles
 
     /// <summary>Writes the data directory of a new cluster, and prints how to start it.</summary>
     /// <param name="from">The id of the source cluster; <see cref="ClusterId.None"/> for etcd.</param>
+    /// <param name="members">The source cluster's members; empty for etcd.</param>
     /// <param name="last">The source cluster's last known entry.</param>
     /// <param name="lastRevision">
     /// The source cluster's last known revision. The source cluster may have reached a higher revision than the
@@ -128,6 +131,7 @@ internal static class SnapshotFiles
         Session session,
         RestoreTarget target,
         ClusterId from,
+        IEnumerable<Member> members,
         EntryId last,
         long lastRevision,
         KvStore store
@@ -143,6 +147,11 @@ internal static class SnapshotFiles
             nowMs,
             target.Bump
         ) ?? throw new UsageException($"{RevisionBump.TooHigh} Give a smaller --bump-revision");
+        if (from != ClusterId.None)
+        {
+            plan = plan with { Lineage = Lineage.None.Descend(from, members.Select(member => member.PeerAddress)) };
+        }
+
         try
         {
             plan.Write(LocalDisk.Open(), target.Data, store, last.Term, keys: target.KeyFile.Keys);

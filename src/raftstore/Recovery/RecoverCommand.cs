@@ -3,6 +3,7 @@ using System.CommandLine.Parsing;
 using RaftStore.Cluster.Settings;
 using RaftStore.Kv.Reads;
 using RaftStore.Node.Recovery;
+using RaftStore.Raft;
 using RaftStore.Storage;
 using RaftStore.Storage.Encryption;
 using RaftStore.Storage.Files;
@@ -54,6 +55,11 @@ internal static class RecoverCommand
             Description =
                 "Accept the directory of a read replica, and make that node the only voter. For when no voter's directory has survived.",
         };
+        var serveAnyway = new Option<bool>("--serve-anyway")
+        {
+            Description =
+                "Make no new cluster, but let a node serve that is superseded by a successor, or that waits for the cluster it was restored from.",
+        };
         RootCommand root = new(
             "Makes a new cluster with one member from a surviving data directory, after a cluster has lost a majority of its members for good, or cannot "
                 + "apply an entry. Stop the node first. Run this with --dry-run on every surviving directory, and recover the one whose last entry has the "
@@ -67,6 +73,7 @@ internal static class RecoverCommand
             bump,
             before,
             useReplica,
+            serveAnyway,
         };
         ParseResult parsed = root.Parse(
             [.. arguments],
@@ -93,6 +100,19 @@ internal static class RecoverCommand
         if (parsed.GetValue(bump) < 0 || parsed.GetValue(before) < 0)
         {
             throw new SettingsException($"{Name}: {NotANumber(parsed.GetValue(bump) < 0 ? bump : before)}");
+        }
+
+        if (parsed.GetValue(serveAnyway))
+        {
+            if (parsed.GetValue(bump) is not null || parsed.GetValue(before) is not null)
+            {
+                throw new SettingsException(
+                    $"{Name}: --serve-anyway changes no data: leave out --bump-revision and --before-entry."
+                );
+            }
+
+            ServeAnyway(path, parsed.GetValue(dryRun), output);
+            return;
         }
 
         Recover(
@@ -133,13 +153,7 @@ internal static class RecoverCommand
     )
     {
         IFileSystem files = FileSystems.Default;
-        if (!files.DirectoryExists(path))
-        {
-            // Fail here, because DataDirectory.Open would create the missing directory.
-            throw new DataDirectoryException(path, offsetBytes: -1, "there is no such directory: correct --data");
-        }
-
-        using DataDirectory directory = DataDirectory.Open(files, path, requiresLog: false, LoadKeys(keyFile, path));
+        using DataDirectory directory = Open(path, keyFile);
         if (directory.Identity is { IsReadReplica: true } replica && !acceptsReadReplica)
         {
             throw new DataDirectoryException(
@@ -218,6 +232,45 @@ internal static class RecoverCommand
             Start it:  {plan.StartCommand(path, keyFile)}
             """
         );
+    }
+
+    /// <summary>Overrides the decision of a node not to serve. The node remembers the successors that it has met.</summary>
+    private static void ServeAnyway(string path, bool isDryRun, TextWriter output)
+    {
+        using DataDirectory directory = Open(path, keyFile: null);
+        if (directory.Identity is not { Lineage.Standing: not Standing.Serving } identity)
+        {
+            throw new DataDirectoryException(
+                path,
+                offsetBytes: -1,
+                "nothing was changed, because this node is neither superseded nor waiting for an older cluster"
+            );
+        }
+
+        Lineage lineage = identity.Lineage;
+        ClusterId other = lineage.HasServed ? lineage.Successors[0] : lineage.Ancestors[0];
+        output.WriteLine(
+            $"{identity.Name} will serve cluster {identity.Cluster}, even if cluster {other} runs. Neither gets the other's writes, so stop that one."
+        );
+        if (isDryRun)
+        {
+            output.WriteLine("Nothing was changed, because this was a dry run.");
+            return;
+        }
+
+        directory.WriteIdentity(identity with { Lineage = lineage with { Standing = Standing.Serving } });
+        output.WriteLine("Done. Start the node with its usual flags.");
+    }
+
+    private static DataDirectory Open(string path, string? keyFile)
+    {
+        if (!FileSystems.Default.DirectoryExists(path))
+        {
+            // Fail here, because DataDirectory.Open would create the missing directory.
+            throw new DataDirectoryException(path, offsetBytes: -1, "there is no such directory: correct --data");
+        }
+
+        return DataDirectory.Open(FileSystems.Default, path, requiresLog: false, LoadKeys(keyFile, path));
     }
 
     private static DataKeys LoadKeys(string? keyFile, string dataPath)

@@ -99,6 +99,13 @@ internal static class RecoveryReport
             );
         }
 
+        if (state.Identity.Lineage.Successors is [var successor, ..])
+        {
+            output.WriteLine(
+                $"Cluster {successor} was already made from this one, and has served. This directory has none of its writes."
+            );
+        }
+
         if (state.IsOlderCopy)
         {
             output.WriteLine(

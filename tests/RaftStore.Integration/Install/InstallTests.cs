@@ -163,7 +163,7 @@ public sealed class InstallTests
 
         // The restored node is a new cluster. It does not count as started while the old one runs at the addresses of
         // its peers.
-        await n1.SucceedsAsync("systemctl show --property StatusText raftstore | grep cluster_id");
+        await n1.SucceedsAsync("systemctl show --property StatusText raftstore | grep 'still had a quorum'");
         await Task.WhenAll(others.Select(machine => machine.RunAsync("systemctl stop raftstore")));
         await n1.SucceedsAsync("systemctl is-active raftstore");
         Assert.Equal(

@@ -40,14 +40,14 @@ public sealed class OperatorGuideTests
         string revival = GuideShell.Example(
             """
             for i in 1 2 3; do mv n$i.lost data/n$i; sh node.sh $i; done
-            curl -fs --retry 60 --retry-delay 1 --retry-all-errors --cacert certs/ca.crt 'https://127.0.0.1:744[1-3]/readyz' >/dev/null
+            for i in 1 2 3; do until curl -s --cacert certs/ca.crt https://127.0.0.1:744$i/readyz | grep -q superseded; do sleep 1; done; done
             kvctl put app/greeting new >/dev/null
             old='--user ada --endpoints https://127.0.0.1:7441'
             kvctl $old put app/greeting wrong >/dev/null 2>&1 || echo refused
-            KVCTL_CLUSTER_ID= kvctl $old get app/greeting; echo
+            KVCTL_CLUSTER_ID= kvctl $old get app/greeting 2>/dev/null || echo "exit code $?"
             kvctl get app/greeting
             """,
-            "refused\nhello\nnew"
+            "refused\nexit code 4\nnew"
         );
         return GuideShell.FollowAsync(Read("tls", "users", "standby") + ada + lease + revival, StopNodes);
     }

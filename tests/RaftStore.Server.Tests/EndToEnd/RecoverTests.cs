@@ -90,6 +90,90 @@ public sealed class RecoverTests
         }
     }
 
+    // Source: https://github.com/rancher/rke2/issues/2857
+    [Fact]
+    public async Task OldMembers_StartAfterARecovery_AreSupersededUntilThatIsUndone()
+    {
+        using LoopbackCluster cluster = await LoopbackCluster.StartSecuredAsync(Launchers.Any, 3);
+        TestNode recovered = cluster.Nodes[0];
+        TestNode[] old = [.. cluster.Nodes.Skip(1)];
+        await cluster.PutAsync(recovered, "k", "old");
+        foreach (TestNode node in cluster.Nodes)
+        {
+            node.Kill();
+        }
+
+        Assert.Equal((0, true), await RunAsync("Done. Cluster ", "--data", recovered.DataPath));
+        recovered.Start();
+        await cluster.PutAsync(recovered, "k", "new");
+        foreach (TestNode node in old)
+        {
+            string log = Describe(Path.Combine(node.DataPath, "wal"));
+            node.Start();
+            await AwaitPhaseAsync(cluster, node, "superseded");
+            Assert.False(await node.Http.IsReadyAsync());
+            Assert.Equal(Outcome.NotApplied, (await node.Http.GetAsync("k", "stale")).Outcome);
+            Assert.Equal(log, Describe(Path.Combine(node.DataPath, "wal")));
+        }
+
+        await cluster.HoldsAsync("the successor warns", async () =>
+            await recovered.Http.SendJsonAsync(HttpMethod.Get, "/v1/status", null) is (200, var status)
+            && status.Contains("(superseded)")
+        );
+        Assert.True(await recovered.Http.IsReadyAsync());
+
+        await recovered.StopAsync();
+        foreach (TestNode node in old)
+        {
+            Assert.Equal(0, await node.StopAsync());
+            Assert.Equal((0, true), await RunAsync("has none of its writes", "--data", node.DataPath, "--dry-run"));
+            Assert.Equal((0, true), await RunAsync("Done.", "--data", node.DataPath, "--serve-anyway"));
+            node.Start();
+        }
+
+        Assert.Equal("old", (await cluster.GetAsync(old[0], "k")).Value);
+    }
+
+    [Fact]
+    public async Task OneNodeOfAHealthyCluster_IsRestored_ServesOnlyOnCommandWhileADrillServesAtOnce()
+    {
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(Launchers.Any, 3);
+        using LoopbackCluster drill = new(Launchers.Any, 1);
+        TestNode restored = cluster.Nodes[0];
+        string backup = Path.Combine(cluster.Directory, "backup.snap");
+        await cluster.PutAsync(restored, "k", "saved");
+        Assert.Equal(
+            0,
+            (await InProcessKvctl.RunAsync("snapshot", "save", backup, "--endpoints", restored.ClientAddress)).Code
+        );
+        await restored.StopAsync();
+        Directory.Delete(restored.DataPath, recursive: true);
+        foreach (TestNode node in new[] { restored, drill.Nodes[0] })
+        {
+            string[] target = ["--data", node.DataPath, "--name", node.Name, "--peer", node.PeerAddress];
+            Assert.Equal(0, (await InProcessKvctl.RunAsync(["snapshot", "restore", backup, .. target])).Code);
+            node.Start();
+        }
+
+        Assert.Equal("saved", (await drill.GetAsync(drill.Nodes[0], "k")).Value);
+        await AwaitPhaseAsync(cluster, restored, "held");
+        await cluster.PutAsync(cluster.Nodes[1], "k", "later");
+        Assert.False(await restored.Http.IsReadyAsync());
+
+        Assert.Equal(0, await restored.StopAsync());
+        Assert.Equal((0, true), await RunAsync("Done.", "--data", restored.DataPath, "--serve-anyway"));
+        Assert.Equal((3, true), await RunAsync("neither superseded", "--data", restored.DataPath, "--serve-anyway"));
+        restored.Start();
+        foreach (TestNode node in cluster.Nodes)
+        {
+            await cluster.HoldsAsync($"{node.Name} warns, and is ready", async () =>
+                await node.Http.SendJsonAsync(HttpMethod.Get, "/v1/status", null) is (200, var status)
+                && status.Contains("both serve")
+                && await node.Http.IsReadyAsync()
+            );
+        }
+    }
+
     // Source: etcd-io/etcd issue 19601.
     [Fact]
     public async Task Log_OneBlockZeroed_LastGoodStateIsOffered()
@@ -186,6 +270,11 @@ public sealed class RecoverTests
                 : throw new InvalidOperationException($"Not '{says}', but:\n{process.Output}")
         );
     }
+
+    private static Task AwaitPhaseAsync(LoopbackCluster cluster, TestNode node, string phase) =>
+        cluster.HoldsAsync($"{node.Name} is {phase}", async () =>
+            (await node.Http.JsonAsync("/v1/status"))?.Text("phase") == phase
+        );
 
     private static async Task<string> ClusterIdAsync(NodeClient node) =>
         (await node.JsonAsync("/v1/cluster"))!.Value.Text("clusterId")!;

@@ -80,7 +80,10 @@ internal sealed class DeploymentInvariants(DeployedCluster cluster)
     public void AfterIteration(DeployedNode node)
     {
         // Clones, swapped addresses and new machines all belong to the one cluster.
-        if (Exclusion is null && node.Process?.ForeignNodes.Nodes is [var foreign, ..])
+        if (
+            Exclusion is null
+            && node.Process?.ForeignNodes.Nodes.FirstOrDefault(other => !other.IsRelative) is { } foreign
+        )
         {
             SimAssert.That(false, $"{node} takes {foreign.Name} at {foreign.Address} for a node of another cluster");
         }

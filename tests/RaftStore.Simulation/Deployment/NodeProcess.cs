@@ -33,7 +33,6 @@ internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
     private DataDirectory? _directory;
     private Bootstrapper? _bootstrapper;
     private StartedNode? _started;
-    private ForeignNodeFinder? _foreignNodes;
 
     public NodeProcess(DeployedCluster cluster, DeployedNode node)
         : this(cluster, node, SettingsOf(cluster, node), new ProcessClock(cluster.World, node.Machine)) { }
@@ -71,7 +70,9 @@ internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
     /// <summary>Never cancelled, because a simulated process ends without warning.</summary>
     public override CancellationToken Stopping => CancellationToken.None;
 
-    public override ForeignNodes ForeignNodes => _foreignNodes?.Found ?? ForeignNodes.None;
+    public override ForeignNodes ForeignNodes => _bootstrapper?.ForeignNodes?.Found ?? ForeignNodes.None;
+
+    public override Standing Standing => _bootstrapper?.ForeignNodes?.Standing ?? Standing.Serving;
 
     protected override StartedNode? Started => _started;
 
@@ -98,14 +99,15 @@ internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
                     initialMembers,
                     environment,
                     this,
-                    formed => Run(formed, environment)
+                    Run
                 );
                 if (_directory.Identity is { State: BootstrapPhase.Formed } identity)
                 {
-                    Run(identity, environment);
+                    Configuration members = NodeRecovery.ReadMembers(Node.Machine.Disk, _directory, identity);
+                    ForeignNodeFinder finder = _bootstrapper.LookForOtherClusters(identity, members, SaveIdentity);
+                    environment.Start(Job.Startup, () => ResumeAsync(finder, identity));
                 }
-
-                if (!_clock.HasEnded)
+                else
                 {
                     _bootstrapper.Begin();
                 }
@@ -200,6 +202,13 @@ internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
         {
             Node.Restart($"exit code 3: {refusal.Message}");
         }
+        else if (exception is SimulatedPowerCutException or StorageIoException)
+        {
+            Node.Restart(
+                $"its identity cannot be written: {exception.Message}",
+                exception is SimulatedPowerCutException
+            );
+        }
         else
         {
             // The caller may be a background task that nobody awaits, so the exception has to leave through an event.
@@ -265,7 +274,22 @@ internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
         }
     }
 
-    private void Run(NodeIdentity identity, BootstrapEnvironment environment)
+    private async Task ResumeAsync(ForeignNodeFinder finder, NodeIdentity identity)
+    {
+        if (await finder.MayStartAsync() || await finder.WaitToStartAsync(Stopping))
+        {
+            Run(identity);
+            if (!_clock.HasEnded)
+            {
+                _bootstrapper!.Begin();
+            }
+        }
+    }
+
+    private void SaveIdentity(NodeIdentity identity) =>
+        (_started is null ? _directory! : Node.Machine.Directory).WriteIdentity(identity);
+
+    private void Run(NodeIdentity identity)
     {
         // The machine locks the directory itself.
         _directory!.Dispose();
@@ -283,15 +307,9 @@ internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
         _bootstrapper!.BecameMember(identity.Cluster, identity.Node, () => Transport!.Members);
         Start(Transport!.RunAsync);
         Start(new AddressPublisher(StartedReplica, Clock, Transport.Self, ProbeAsync, this).RunAsync);
-        _foreignNodes = new ForeignNodeFinder(
-            _settings,
-            Transport.Self,
-            () => Transport.Members,
-            Transport.HasConnectionFrom,
-            environment,
-            this
-        );
-        Start(() => _foreignNodes.RunAsync(Stopping));
+        ForeignNodeFinder finder = _bootstrapper.LookForOtherClusters(identity, Transport.Members, SaveIdentity);
+        finder.Enter(StartedReplica, Transport.HasConnectionFrom);
+        Supervisor.Start(Job.Discovery, () => finder.RunAsync(() => Node.Restart("it is superseded"), Stopping));
     }
 
     /// <summary>Its timers stand still while the process is paused, and never fire after it has ended.</summary>

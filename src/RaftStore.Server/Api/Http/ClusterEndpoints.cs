@@ -103,7 +103,7 @@ internal sealed class ClusterEndpoints(
                 context.Response,
                 new StartupStatus(
                     settings.Name,
-                    phase,
+                    host.StandsAside ?? phase,
                     host.PhaseDetail,
                     Environment.TickCount64 - _startedMs,
                     ServerVersion.Text,

@@ -146,10 +146,7 @@ public sealed class RestoreFollowerTests
         Assert.Equal(0, await recovery.ExitCodeAsync());
         recovered.Start();
 
-        // It is not ready, because the survivor is in another cluster now. But it serves.
-        await cluster.HoldsAsync("the recovered node serves", async () =>
-            await recovered.Http.SendJsonAsync(HttpMethod.Get, "/readyz?exclude=cluster_id", null) is (200, _)
-        );
+        await cluster.HoldsAsync("the recovered node is ready", recovered.Http.IsReadyAsync);
 
         await using RaftStoreClient started = new(connection);
         Assert.Equal(
