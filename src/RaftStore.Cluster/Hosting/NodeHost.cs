@@ -201,6 +201,9 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     /// <inheritdoc cref="BootstrapEnvironment.FindObstacle"/>
     internal Func<string?>? FindBootstrapObstacle { get; set; }
 
+    /// <summary>A superseded node names its cluster too, so that clients follow the successor (ADR 46).</summary>
+    public override ClusterId Cluster => Standing == Standing.Superseded ? _directory!.Identity!.Cluster : base.Cluster;
+
     /// <summary>The fault injector, or null if it is off.</summary>
     internal FaultInjector? Faults { get; }
 
@@ -351,7 +354,11 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     /// </summary>
     public async Task LeaveIfWantedAsync()
     {
-        if (Running is not { Replica: var replica } running || Volatile.Read(ref _isRemoved) != 0 || Standing == Standing.Superseded)
+        if (
+            Running is not { Replica: var replica } running
+            || Volatile.Read(ref _isRemoved) != 0
+            || Standing == Standing.Superseded
+        )
         {
             return;
         }

@@ -69,7 +69,7 @@ internal abstract class ReplicaHost
     public NodeId Id => Started?.Identity.Node ?? NodeId.None;
 
     /// <summary>The cluster's id; none before the node has started.</summary>
-    public ClusterId Cluster => Started?.Identity.Cluster ?? ClusterId.None;
+    public virtual ClusterId Cluster => Started?.Identity.Cluster ?? ClusterId.None;
 
     /// <summary>The members in the applied state; null before the node has started.</summary>
     public virtual Configuration? Members => Replica?.Status.AppliedConfiguration;

@@ -8,7 +8,12 @@ namespace RaftStore.Server.Checks;
 /// <summary>
 /// Reads the credentials of an HTTP or gRPC request, and passes them to the <see cref="Authenticator"/>.
 /// </summary>
-internal sealed class RequestAuthenticator(Authenticator authenticator, Authorizer permissions, ServerSettings settings)
+internal sealed class RequestAuthenticator(
+    Authenticator authenticator,
+    Authorizer permissions,
+    NodeService node,
+    ServerSettings settings
+)
 {
     /// <summary>
     /// Marks a request that a member forwards for a caller. The forwarding member's certificate is not used to
@@ -71,6 +76,13 @@ internal sealed class RequestAuthenticator(Authenticator authenticator, Authoriz
                     )
                 )
             );
+        }
+
+        // A node that stands aside has not loaded its users, so it would call every password wrong. It shows only why
+        // it does not serve, as it does to callers without credentials.
+        if (rules is null && node.StandsAside is not null)
+        {
+            return new((anonymous, null));
         }
 
         if (CredentialsOf(context, request) is { } credentials)

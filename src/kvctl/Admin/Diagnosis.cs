@@ -45,10 +45,14 @@ internal static class Diagnosis
         bool hasLeader =
             view.Leader is { Length: > 0 }
             && (view.HasReachableLeader || view.Rows.Any(row => row.Member?.Healthy == true));
+
+        // Nodes that leave the clients to another cluster hold no election, and say why themselves.
+        bool standsAside =
+            view.HasReachableNode && view.Rows.All(row => row.Status is null or { Phase: "held" or "superseded" });
         Finding?[] found =
         [
             .. Reported(view, status => status.Problems),
-            hasLeader ? null : MissingLeader(view),
+            hasLeader || standsAside ? null : MissingLeader(view),
             .. view.Rows.Select(row => DiagnoseMember(row, view, hasLeader)),
             .. CutLinks(view),
             .. Duplicates(view),

@@ -252,6 +252,7 @@ internal sealed class BootstrapHost(
         Process.Begin();
         if (identity is { State: BootstrapPhase.Formed })
         {
+            Process.BecameMember(identity.Cluster, identity.Node, () => identity.InitialMembers);
             Run(identity);
         }
     }

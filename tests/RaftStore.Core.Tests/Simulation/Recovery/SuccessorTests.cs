@@ -64,7 +64,7 @@ public sealed class SuccessorTests
         DeployedNode[] nodes = Deploy(seed, discovers, voters: 5);
         Stop([nodes[0], .. nodes[2..]]);
         Recover(nodes[0]);
-        _world.RunFor(LongMs);
+        _world.RunFor(10_000);
         nodes[0].Launch();
         Assert.True(_world.Within(LongMs, () => nodes[1].Process?.Standing == Standing.Superseded));
 
@@ -185,6 +185,9 @@ public sealed class SuccessorTests
         cluster.Deploy();
         _world.Settle(cluster.Rules.FindUnsettled);
         _world.RunFor(2_000);
+
+        // Superseded nodes do nothing, and a world without events counts as stuck.
+        _world.Every("time passes", 1_000, () => { });
         return [.. cluster.Originals];
     }
 

@@ -147,6 +147,9 @@ public sealed class RestoreFollowerTests
         recovered.Start();
 
         await cluster.HoldsAsync("the recovered node is ready", recovered.Http.IsReadyAsync);
+        await cluster.HoldsAsync("the survivor is superseded", async () =>
+            (await followers[1].Http.JsonAsync("/v1/status"))?.Text("phase") == "superseded"
+        );
 
         await using RaftStoreClient started = new(connection);
         Assert.Equal(

@@ -1,6 +1,7 @@
 using System.IO.Compression;
 using System.Runtime.Versioning;
 using System.Text;
+using System.Text.Json;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Store;
 using RaftStore.Kvctl.Terminal;
@@ -421,7 +422,9 @@ public sealed class SnapshotCommandTests : IDisposable
         string identity = await System.IO.File.ReadAllTextAsync(Path.Combine(Data, "identity.json"));
         Assert.Contains("\"east-1\"", identity);
         Assert.Contains("\"10.0.0.1:7500\"", identity);
-        Assert.DoesNotContain("00000000000000ab", identity);
+        JsonElement saved = JsonElement.Parse(identity);
+        Assert.NotEqual("00000000000000ab", saved.Text("cluster"));
+        Assert.Equal("00000000000000ab", saved.GetProperty("lineage").GetProperty("ancestors")[0].GetString());
     }
 
     [Theory]

@@ -9,6 +9,7 @@ using RaftStore.Server.Requests;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
+using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Tests.Security;
 
@@ -35,6 +36,7 @@ public sealed class ExposureTests
             RequestAuthenticator authenticator = new(
                 server.Service<Authenticator>(),
                 server.Service<Authorizer>(),
+                server.Service<NodeService>(),
                 settings
             );
             ApiRequest request = new(
