@@ -6,7 +6,7 @@ namespace RaftStore.Client;
 /// cluster id, because the endpoints may belong to different clusters.
 /// </summary>
 /// <remarks>
-/// Thread-safe. One round of asking is a comparison (<see cref="CompareAsync"/>). It fails if the endpoints name
+/// Thread-safe. One round of asking is a comparison (<see cref="CompareOnceAsync"/>). It fails if the endpoints name
 /// different clusters, unless the client can follow a restore (<see cref="TryFollowRestore"/>). An endpoint that gives
 /// no cluster id is silent. If at least half are silent, they may be the cluster that the user meant, so the client
 /// also checks them against the responding cluster's member list.
@@ -102,11 +102,25 @@ internal sealed class ClusterIdGuard(
 
     private async Task<ClusterIdVerdict> CompareAsync(string? authorization)
     {
+        try
+        {
+            return await CompareOnceAsync(authorization, usesHttp1: false).ConfigureAwait(false);
+        }
+        catch (RaftStoreException) when (context.Options.UseHttp2)
+        {
+            // A superseded node is silent over HTTP/2, but can tell that the others belong to its cluster's successor.
+            return await CompareOnceAsync(authorization, usesHttp1: true).ConfigureAwait(false);
+        }
+    }
+
+    private async Task<ClusterIdVerdict> CompareOnceAsync(string? authorization, bool usesHttp1)
+    {
         using CancellationTokenSource limit = new(_timeout + TimeoutAfterFirst, context.Options.TimeProvider);
         (Uri Endpoint, string? Id, ApiResponse? Response)[] asked = await Task.WhenAll(
                 _seeds.Select(async node =>
                 {
-                    AttemptResult result = await RequestAsync(node, "/v1/status", authorization, limit.Token)
+                    ApiRequest status = ApiRequest.Get("/v1/status") with { UsesHttp1 = usesHttp1 };
+                    AttemptResult result = await RequestAsync(node, status, authorization, limit.Token)
                         .ConfigureAwait(false);
                     if (result.Response is { IsFromFailedProxy: false } response)
                     {
@@ -212,7 +226,7 @@ internal sealed class ClusterIdGuard(
     {
         using CancellationTokenSource limit = new(_timeout, context.Options.TimeProvider);
         NodeEndpoint node = _seeds.First(seed => seed.Address == responding[0]);
-        AttemptResult result = await RequestAsync(node, "/v1/cluster", authorization, limit.Token)
+        AttemptResult result = await RequestAsync(node, ApiRequest.Get("/v1/cluster"), authorization, limit.Token)
             .ConfigureAwait(false);
         if (result.Response is not { IsSuccess: true } response)
         {
@@ -254,12 +268,12 @@ internal sealed class ClusterIdGuard(
 
     private ValueTask<AttemptResult> RequestAsync(
         NodeEndpoint node,
-        string target,
+        ApiRequest request,
         string? authorization,
         CancellationToken limit
     )
     {
-        ClientCall call = new(ApiRequest.Get(target) with { OnlyEndpoint = node.Address }, TimeSpan.MaxValue, limit)
+        ClientCall call = new(request with { OnlyEndpoint = node.Address }, TimeSpan.MaxValue, limit)
         {
             Authorization = authorization,
         };

@@ -87,6 +87,9 @@ internal sealed record ApiRequest
     /// <summary>The only endpoint that may receive this request; null if any node may receive it.</summary>
     public Uri? OnlyEndpoint { get; init; }
 
+    /// <summary>True to reach even a node that does not serve, which responds only over HTTP/1.1.</summary>
+    public bool UsesHttp1 { get; init; }
+
     /// <summary>The node on which this stream just broke, which is tried last on reconnecting; null for none.</summary>
     public NodeEndpoint? Avoids { get; init; }
 

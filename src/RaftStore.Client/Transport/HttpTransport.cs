@@ -74,7 +74,7 @@ internal sealed class HttpTransport : IDisposable
         ClientCall call = attempt.Call;
         ApiRequest request = call.Request;
         SendTrackingContent? content = null;
-        HttpVersionNegotiator? negotiator = NegotiatorOf(node);
+        HttpVersionNegotiator? negotiator = request.UsesHttp1 ? null : NegotiatorOf(node);
         Task<NegotiatedVersion> negotiation = Http1;
         Version? version = null;
         HttpResponseMessage? message = null;

@@ -30,8 +30,7 @@ internal sealed class NodeStateGuard(NodeService node)
     private bool MustWait(EndpointPolicy policy, Problem? problem) =>
         policy is { IsEtcd: true, NodeState: RequiredNodeState.Serving }
         && (problem?.Type == ProblemType.Forming || problem?.Type == ProblemType.NotCaughtUp)
-        && !node.IsSuspended
-        && node.StandsAside is null;
+        && !node.IsSuspended;
 
     private Problem? Check(EndpointPolicy policy)
     {

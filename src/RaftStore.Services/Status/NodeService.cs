@@ -76,8 +76,7 @@ internal sealed class NodeService(ReplicaHost host, ServerSettings settings)
     public string PhaseDetail => Machine.PhaseDetail;
 
     /// <summary>
-    /// <c>held</c> or <c>superseded</c> if this node leaves the clients to another cluster, so that no request should
-    /// wait for its start; otherwise null.
+    /// <c>held</c> or <c>superseded</c> if this node leaves the clients to another cluster; otherwise null.
     /// </summary>
     public string? StandsAside =>
         host.Standing switch
