@@ -179,7 +179,7 @@ internal sealed class Bootstrapper : IDisposable
         }
     }
 
-    /// <summary>Creates <see cref="ForeignNodes"/> unless it exists, and lets it add to the responses to probes.</summary>
+    /// <summary>Creates <see cref="ForeignNodes"/> unless it exists. It adds to the responses to probes.</summary>
     /// <param name="members">The members on the disk.</param>
     /// <param name="save">Makes a new identity durable.</param>
     public ForeignNodeFinder LookForOtherClusters(

@@ -522,7 +522,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
         }
     }
 
-    /// <summary>Stops a running node that has met its successor. It starts again, but only to respond to probes.</summary>
+    /// <summary>Stops a node that has met its successor. It starts again, only to respond to probes.</summary>
     private void OnSuperseded()
     {
         WantsToRejoin = !Stopping.IsCancellationRequested;

@@ -108,7 +108,7 @@ public static class NodeRecovery
     }
 
     /// <summary>Reads the members as of the last entry, without loading the store or changing any file.</summary>
-    /// <returns>The last members that could be read. <see cref="Recover"/> reports what is wrong with the files.</returns>
+    /// <returns>The last members that could be read. <see cref="Recover"/> reports any damage.</returns>
     public static Configuration ReadMembers(IFileSystem files, DataDirectory directory, NodeIdentity identity)
     {
         Configuration members = identity.InitialMembers;

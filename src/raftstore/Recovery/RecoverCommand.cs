@@ -234,7 +234,7 @@ internal static class RecoverCommand
         );
     }
 
-    /// <summary>Overrides the decision of a node not to serve. The node remembers the successors that it has met.</summary>
+    /// <summary>Overrides a node's decision not to serve. It remembers the successors that it has met.</summary>
     private static void ServeAnyway(string path, bool isDryRun, TextWriter output)
     {
         using DataDirectory directory = Open(path, keyFile: null);

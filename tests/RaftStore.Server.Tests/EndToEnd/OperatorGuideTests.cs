@@ -44,7 +44,7 @@ public sealed class OperatorGuideTests
             kvctl put app/greeting new >/dev/null
             old='--user ada --endpoints https://127.0.0.1:7441'
             kvctl $old put app/greeting wrong >/dev/null 2>&1 || echo refused
-            KVCTL_CLUSTER_ID= kvctl $old get app/greeting 2>/dev/null || echo "exit code $?"
+            KVCTL_CLUSTER_ID= kvctl $old --timeout 2s get app/greeting 2>/dev/null || echo "exit code $?"
             kvctl get app/greeting
             """,
             "refused\nexit code 4\nnew"
