@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Net.Sockets;
 using RaftStore.Cluster.Settings;
+using RaftStore.Cluster.Transport;
 using RaftStore.Node.Runtime;
 using RaftStore.Storage;
 
@@ -51,7 +52,7 @@ internal sealed class ForeignNodeFinder(
     );
 
     /// <summary>
-    /// The addresses at which a node of this cluster has responded. They are probed again only if a member is missing.
+    /// The addresses at which a node of this cluster has responded. They are probed again only without a quorum.
     /// </summary>
     private readonly HashSet<string> _confirmed = [];
 
@@ -69,6 +70,12 @@ internal sealed class ForeignNodeFinder(
     private long _ancestorSeenMs = environment.NowMs;
 
     public Standing Standing => _lineage.Standing;
+
+    /// <summary>
+    /// Called if this node's cluster has evicted it. A node learns that from a refused connection too, unless all
+    /// members that it knows have been replaced.
+    /// </summary>
+    public Action<Removal>? Evicted { get; set; }
 
     /// <summary>The result of the last round.</summary>
     /// <remarks>
@@ -133,6 +140,7 @@ internal sealed class ForeignNodeFinder(
             Lineage = _lineage,
             HasQuorum = Quorum == QuorumState.Present,
             Voters = Members.IsVoter(_self.Id) ? Members.Voters.Length : 0,
+            Evicted = Members.Evicted,
         };
 
     /// <summary>Asks once whether the node may run. It must already respond to probes.</summary>
@@ -291,7 +299,7 @@ internal sealed class ForeignNodeFinder(
         bool hasQuorum = Quorum == QuorumState.Present;
         IEnumerable<Member> missing = others.Where(member => !hasQuorum || !_isConnected(member.Id));
         string[] disconnected = [.. AddressesOf(voters.Where(voter => !_isConnected(voter.Id)))];
-        string[] addresses = [.. known.Except(_confirmed).Union(AddressesOf(missing))];
+        string[] addresses = [.. known.Except(hasQuorum ? _confirmed : []).Union(AddressesOf(missing))];
 
         // --join holds client URLs. All other addresses are peer addresses.
         Task<ProbedNode?[]> identifying = Task.WhenAll(
@@ -300,6 +308,11 @@ internal sealed class ForeignNodeFinder(
         ProbeResult[] probes = await Task.WhenAll(addresses.Except(settings.Join).Select(ProbeAsync));
         PeerInfo[] believed = Believe(probes);
         Change(Succession.OfMember(_self.Cluster, _lineage, Quorum, believed));
+
+        if (probes.Select(probe => probe.Node).FirstOrDefault(HasEvictedThisNode) is { } witness)
+        {
+            Evicted?.Invoke(new Removal($"says {witness.Name}", IsEviction: true));
+        }
 
         ProbedNode?[] responses = [.. probes.Select(ProbedNode.Of), .. await identifying];
         List<ProbedNode> foreign = [];
@@ -346,6 +359,9 @@ internal sealed class ForeignNodeFinder(
             _lineage = next;
         }
     }
+
+    private bool HasEvictedThisNode(PeerInfo? node) =>
+        node is { HasQuorum: true } && node.Cluster == _self.Cluster && node.Evicted.Contains(_self.Id);
 
     private bool IsRelative(ClusterId cluster, PeerInfo[] believed) =>
         _lineage.Ancestors.Contains(cluster)

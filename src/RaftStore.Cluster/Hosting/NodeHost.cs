@@ -659,6 +659,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
                 throw;
             }
 
+            finder.Evicted = OnRemoved;
             environment.Start(Job.Discovery, () => finder.RunAsync(OnSuperseded, Stopping));
 
             // The node dials as soon as it runs, so a peer can refuse it before _running is set. Fail then had no node

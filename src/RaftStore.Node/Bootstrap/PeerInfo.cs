@@ -66,4 +66,7 @@ public sealed record PeerInfo
 
     /// <summary>The number of voters in the node's cluster; 0 if the node is not one of them.</summary>
     public int Voters { get; init; }
+
+    /// <inheritdoc cref="Configuration.Evicted"/>
+    public IReadOnlyList<NodeId> Evicted { get; init; } = [];
 }

@@ -30,6 +30,7 @@ public static class ProbeResponse
             Successors = [.. self.Lineage.Successors.Select(cluster => cluster.Value)],
             HasQuorum = self.HasQuorum,
             Voters = self.Voters,
+            Evicted = [.. self.Evicted.Select(id => id.Value)],
         };
     }
 
@@ -89,6 +90,7 @@ public static class ProbeResponse
             },
             HasQuorum = response.HasQuorum,
             Voters = response.Voters,
+            Evicted = [.. response.Evicted.Select(value => new NodeId(value))],
         };
     }
 }

@@ -96,7 +96,7 @@ public sealed record HandshakeResponse
     [ProtoMember(19)]
     public int MaxRulesVersion { get; init; }
 
-    /// <summary>Whether the acceptor may serve. Fields 20 to 24 are set only in responses to a probe.</summary>
+    /// <summary>Whether the acceptor may serve. Fields 20 to 25 are set only in responses to a probe.</summary>
     [ProtoMember(20)]
     public Standing Standing { get; init; }
 
@@ -115,6 +115,10 @@ public sealed record HandshakeResponse
     /// <inheritdoc cref="Bootstrap.PeerInfo.Voters"/>
     [ProtoMember(24)]
     public int Voters { get; init; }
+
+    /// <inheritdoc cref="Configuration.Evicted"/>
+    [ProtoMember(25, IsPacked = true)]
+    public ImmutableArray<uint> Evicted { get; init; } = [];
 }
 
 /// <summary>One entry in a list of initial members.</summary>

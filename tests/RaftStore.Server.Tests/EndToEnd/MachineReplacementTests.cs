@@ -67,17 +67,23 @@ public sealed class MachineReplacementTests : IDisposable
     }
 
     // https://github.com/hashicorp/consul/issues/8118
-    [Fact]
-    public async Task Node_ReturnsAfterItsRemoval_JoinsAgainUnlessAnOperatorRemovedIt()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Node_ReturnsAfterItsRemoval_JoinsAgainUnlessAnOperatorRemovedIt(bool knowsNobody)
     {
         DiscoveringNode[] nodes = [.. Enumerable.Range(1, 3).Select(host => Start($"n{host}", host, size: 3))];
         await HasOnlyRunningVotersAsync();
-        await EnableUsersAsync(hosts: 4);
-        Start("n4", host: 4, size: 3);
-        await WaitsAsync("n4");
-        DiscoveringNode slow = nodes[2];
-        _running = [.. _running.Except([slow])];
-        await StopAsync(slow, isKilled: false);
+        await EnableUsersAsync(hosts: 6);
+        DiscoveringNode slow = nodes[0];
+        foreach (DiscoveringNode old in knowsNobody ? nodes : [slow])
+        {
+            _running = [.. _running.Except([old])];
+            await StopAsync(old, isKilled: false);
+            Start($"n{_started.Count + 1}", host: _started.Count + 1, size: 3);
+            await HasOnlyRunningVotersAsync(ignoresSpares: true);
+        }
+
         await HasOnlyRunningVotersAsync();
 
         slow.Start();
