@@ -135,7 +135,7 @@ public sealed record DataKeyStatus(string Current, IReadOnlyList<string>? Old = 
     /// <summary>The key file's first key, which the next start will use; absent if it is in use already.</summary>
     public string? Next { get; init; }
 
-    /// <summary>True if the backups need a key of the file other than its first; otherwise absent.</summary>
+    /// <summary>True if backups may need a key of the file other than its first; otherwise absent.</summary>
     public bool? BackupsNeedOld { get; init; }
 }
 

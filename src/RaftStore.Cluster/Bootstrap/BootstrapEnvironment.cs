@@ -59,7 +59,7 @@ internal sealed record BootstrapEnvironment(
             PeerProbeResult probe = await Network
                 .ProbeAsync(asker, address, timeoutMs)
                 .WaitAsync(TimeSpan.FromMilliseconds(limitMs), Time);
-            return new ProbeResult(address, probe.Node, probe.Error);
+            return new ProbeResult(address, probe.Node, probe.Error) { IsRefused = probe.IsRefused };
         }
         catch (TimeoutException)
         {

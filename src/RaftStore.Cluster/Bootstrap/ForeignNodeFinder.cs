@@ -56,6 +56,9 @@ internal sealed class ForeignNodeFinder(
     /// </summary>
     private readonly HashSet<string> _confirmed = [];
 
+    /// <summary>Until then, a node that has never served waits to see whether old voters get a quorum.</summary>
+    private readonly long _beginsByMs = environment.NowMs + Succession.ReleaseMs;
+
     private volatile Lineage _lineage = identity.Lineage;
     private volatile ForeignNodes? _found;
     private volatile Replica? _replica;
@@ -64,12 +67,17 @@ internal sealed class ForeignNodeFinder(
     /// <summary>Set when the node loses its majority, until it has a leader again and has completed a round.</summary>
     private volatile bool _isCutOff;
 
+    private volatile bool _hasHadLeader;
+
     /// <summary>If a pause between two rounds has not ended by this time, the process was frozen.</summary>
     private long _frozenMs = long.MaxValue;
 
     private long _ancestorSeenMs = environment.NowMs;
 
     public Standing Standing => _lineage.Standing;
+
+    /// <summary>True if the node lost its majority or was frozen, and must still ask for a successor.</summary>
+    public bool IsCutOff => _isCutOff || environment.NowMs > Volatile.Read(ref _frozenMs);
 
     /// <summary>
     /// Called if this node's cluster has evicted it. A node learns that from a refused connection too, unless all
@@ -105,9 +113,9 @@ internal sealed class ForeignNodeFinder(
                     + "This node's data is untouched. To join the new cluster, stop this node, move its data directory away, and start it again. "
                     + "To undo this, stop the new cluster's nodes and this one, and run raftstore recover --data DIR --serve-anyway",
             { Standing: Standing.Held, Ancestors: [var ancestor, ..] } =>
-                $"it was recovered or restored from cluster {ancestor}, which still had a quorum. It begins once all of the old nodes are stopped. "
+                $"it was recovered or restored from cluster {ancestor}, which still had a quorum. It begins once all old machines refuse connections. "
                     + "To return to the old cluster instead, stop this node, run kvctl member replace for it, and start it with an empty directory. "
-                    + "To serve beside the old cluster, stop this node, and run raftstore recover --data DIR --serve-anyway",
+                    + "If they are switched off, or to serve beside the old cluster, stop this node, and run raftstore recover --data DIR --serve-anyway",
             _ => null,
         };
 
@@ -115,13 +123,11 @@ internal sealed class ForeignNodeFinder(
 
     private bool HasLeader => _replica is { Status.Leader.IsNone: false };
 
-    private bool IsCutOff => _isCutOff || environment.NowMs > Volatile.Read(ref _frozenMs);
-
     private QuorumState Quorum
     {
         get
         {
-            if (_replica is null || IsCutOff)
+            if (IsCutOff || !(HasLeader || _hasHadLeader))
             {
                 return QuorumState.Missing;
             }
@@ -219,6 +225,7 @@ internal sealed class ForeignNodeFinder(
                 if (hadLeader)
                 {
                     _isCutOff = false;
+                    _hasHadLeader = true;
                 }
 
                 await PauseAsync(endsWithLeader: !hadLeader, stopping);
@@ -276,14 +283,19 @@ internal sealed class ForeignNodeFinder(
             _lineage,
             probes.Select(probe => probe.Node).OfType<PeerInfo>()
         );
-        if (ancestors.Length > 0)
+
+        // A node that is frozen, cut off or not understood may still be part of a quorum.
+        if (ancestors.Length > 0 || probes.Any(probe => probe is { Node: null, IsRefused: false }))
         {
             _ancestorSeenMs = environment.NowMs;
         }
 
         long silentMs = environment.NowMs - _ancestorSeenMs;
         Change(_lineage with { Standing = Succession.OfSuccessor(Standing, ancestors, silentMs) });
-        return Standing == Standing.New;
+
+        // An old voter may lack its quorum only because another one restarts.
+        bool mayRegainQuorum = ancestors.Any(node => node.Voters > 0) && environment.NowMs < _beginsByMs;
+        return Standing == Standing.New && !mayRegainQuorum;
     }
 
     /// <summary>One round of a running node.</summary>
@@ -308,6 +320,10 @@ internal sealed class ForeignNodeFinder(
         ProbeResult[] probes = await Task.WhenAll(addresses.Except(settings.Join).Select(ProbeAsync));
         PeerInfo[] believed = Believe(probes);
         Change(Succession.OfMember(_self.Cluster, _lineage, Quorum, believed));
+        if (Standing == Standing.Superseded)
+        {
+            return;
+        }
 
         if (probes.Select(probe => probe.Node).FirstOrDefault(HasEvictedThisNode) is { } witness)
         {

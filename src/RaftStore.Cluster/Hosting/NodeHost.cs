@@ -193,6 +193,9 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     public override ForeignNodes ForeignNodes => Finder?.Found ?? ForeignNodes.None;
 
     /// <inheritdoc/>
+    public override bool MustAskForSuccessor => Finder?.IsCutOff == true;
+
+    /// <inheritdoc/>
     public override Standing Standing => Finder?.Standing ?? Standing.Serving;
 
     /// <summary>The open data directory. Use this only after <see cref="StartAsync"/>.</summary>
@@ -350,7 +353,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
 
     /// <summary>
     /// Waits until a spare has this node's vote, or with <c>--leave-on-stop</c>, asks the leader to remove this node.
-    /// Either takes at most twice the maximum election timeout.
+    /// Neither takes longer than a few seconds, unless the disk is slow.
     /// </summary>
     public async Task LeaveIfWantedAsync()
     {
@@ -365,9 +368,13 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
 
         if (_settings.ReplacesVoters)
         {
-            await VoteHandover
+            bool mayGo = await VoteHandover
                 .WaitAsync(replica, running.Transport.HasConnectionFrom, _settings.MaxElectionTimeoutMs)
                 .ConfigureAwait(false);
+            if (!mayGo && replica.Status.Configuration.IsVoter(Id))
+            {
+                NodeLog.KeepsVote(_log);
+            }
         }
 
         if (!_settings.LeavesOnStop)

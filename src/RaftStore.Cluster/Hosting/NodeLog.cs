@@ -341,6 +341,13 @@ internal static partial class NodeLog
     public static partial void RemovedFromCluster(ILogger log, string source);
 
     [LoggerMessage(
+        2378,
+        LogLevel.Warning,
+        "No spare has taken this node's vote in time, so it stops as a voter. Check kvctl member list before you stop another"
+    )]
+    public static partial void KeepsVote(ILogger log);
+
+    [LoggerMessage(
         2377,
         LogLevel.Warning,
         "This node was gone for too long, and its cluster has removed it ({Source}). "

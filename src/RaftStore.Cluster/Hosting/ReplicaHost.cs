@@ -80,6 +80,9 @@ internal abstract class ReplicaHost
     /// <inheritdoc cref="ForeignNodeFinder.Found"/>
     public virtual ForeignNodes ForeignNodes => ForeignNodes.None;
 
+    /// <inheritdoc cref="ForeignNodeFinder.IsCutOff"/>
+    public virtual bool MustAskForSuccessor => false;
+
     /// <inheritdoc cref="Lineage.Standing"/>
     public virtual Standing Standing => Standing.Serving;
 

@@ -1,4 +1,5 @@
 using System.Net.Security;
+using System.Numerics;
 using System.Security.Authentication;
 using System.Security.Cryptography;
 using RaftStore.Cluster.Settings;
@@ -149,6 +150,19 @@ internal sealed class RevocationFile
 
     private void Enforce(Dictionary<string, RevocationList> lists)
     {
+        // Taking a revocation back may be meant, but an older file or a forgotten list does it too.
+        foreach (RevocationList old in _lists.Values)
+        {
+            if (
+                old.Serials.Except(lists.GetValueOrDefault(old.Issuer)?.Serials ?? Enumerable.Empty<BigInteger>()).Any()
+            )
+            {
+                string text =
+                    $"--tls-crl has lost revocations of {old.Issuer}, so their certificates are accepted again";
+                SecurityLog.RevocationsFaulty(_log, text);
+            }
+        }
+
         WatchedConnection[] open;
         lock (_gate)
         {

@@ -11,6 +11,9 @@ internal readonly record struct PeerProbeResult(PeerInfo? Node, string Error)
     /// <summary>True if a node responded, but has no version in common with this one.</summary>
     public bool IsOtherVersion { get; init; }
 
+    /// <inheritdoc cref="ProbeResult.IsRefused"/>
+    public bool IsRefused { get; init; }
+
     /// <summary>
     /// Probes an address. Returns after about <paramref name="timeoutMs"/>, even if the resolver hangs.
     /// </summary>
@@ -45,6 +48,7 @@ internal readonly record struct PeerProbeResult(PeerInfo? Node, string Error)
             return new PeerProbeResult(null, e.Message)
             {
                 IsOtherVersion = e is HandshakeException { Refusal: HandshakeRefusal.Version },
+                IsRefused = e is SocketException { SocketErrorCode: SocketError.ConnectionRefused },
             };
         }
     }

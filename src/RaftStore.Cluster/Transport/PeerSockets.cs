@@ -69,6 +69,7 @@ internal sealed class PeerSockets(PeerCounterCollector meter, TlsFiles? certific
     {
         Random.Shared.Shuffle(targets);
         List<string> failures = [];
+        bool isRefused = true;
         foreach (IPEndPoint target in targets)
         {
             try
@@ -78,11 +79,12 @@ internal sealed class PeerSockets(PeerCounterCollector meter, TlsFiles? certific
             catch (SocketException e)
             {
                 failures.Add($"{target}: {new SocketException((int)e.SocketErrorCode).Message}");
+                isRefused &= e.SocketErrorCode == SocketError.ConnectionRefused;
             }
         }
 
         throw new SocketException(
-            (int)SocketError.HostUnreachable,
+            (int)(isRefused ? SocketError.ConnectionRefused : SocketError.HostUnreachable),
             string.Join("; ", failures.Order(StringComparer.Ordinal))
         );
     }

@@ -442,7 +442,11 @@ public sealed class PeerDiscovery(string name, string peerAddress, ulong incarna
 /// <summary>The result of probing one peer address (host:port).</summary>
 /// <param name="Node">The node that responded, or null.</param>
 /// <param name="Error">Why the probe failed; empty if it succeeded.</param>
-public sealed record ProbeResult(string Address, PeerInfo? Node, string Error);
+public sealed record ProbeResult(string Address, PeerInfo? Node, string Error)
+{
+    /// <summary>True if nothing listens at the address. Any other failure may hide a running node.</summary>
+    public bool IsRefused { get; init; }
+}
 
 /// <summary>What to do after a round of discovery.</summary>
 public enum DiscoveryAction

@@ -146,9 +146,8 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
 
         foreach (Member member in Current.Members)
         {
-            // The silence of a member that has never responded is no fault: it is still starting.
             Progress? follower = replicator.Find(member.Id);
-            if (FitnessOf(member) <= (follower?.LastContactMs >= 0 ? Fitness.Silent : Fitness.Leaving))
+            if (FitnessOf(member) <= Fitness.Leaving || follower?.SilentMs >= state.Options.MinElectionTimeoutMs)
             {
                 follower?.SteadyFromMs = state.NowMs + (state.Options.DeadMemberTimeoutMs ?? 0);
             }
@@ -171,11 +170,11 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
         return Current.Map(member => AfterMove(member, replaced)).Enter(voters);
     }
 
-    // A replaced voter becomes a spare, unless it has a successor. A successor that an operator has added for it
-    // becomes a spare instead, because promoting it too would give the cluster one voter too many.
+    // A replaced voter becomes a spare, unless a successor was added for it, which may have its name. A successor that
+    // is not chosen becomes a spare, because promoting it too would give the cluster one voter too many.
     private Member AfterMove(Member member, NodeId[] replaced)
     {
-        if (replaced.Contains(member.Id) && !Current.Members.Any(other => other.Succeeds(member)))
+        if (replaced.Contains(member.Id) && !Current.Members.Any(other => other.Replaces == member.Id))
         {
             return member with
             {
@@ -249,9 +248,9 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
         )
         {
             // A new machine often gets the name or the address of the one that it replaces, so the filter above skips
-            // the member in Replaces. Apart from that, only a spare may reuse a name or an address, and only a dead
-            // voter's.
-            if (!isSpare || !Current.IsVoter(member.Id) || !IsDead(member.Id))
+            // the member in Replaces. Apart from that, only a spare may reuse a name or an address, and only a dead or
+            // stopped voter's.
+            if (!isSpare || !Current.IsVoter(member.Id) || FitnessOf(member) != Fitness.Gone)
             {
                 return (MembershipStatus.NameOrAddressTaken, null, member.Id);
             }

@@ -106,6 +106,12 @@ internal sealed class HealthService(
                 "Check the disks, and whether the network between the peer addresses drops large packets, as a wrong MTU does (ping -M do -s 1472 HOST)."
             ),
             new(
+                "spare",
+                OutOfService,
+                FindUntakenVote,
+                "Stop no other node. If this lasts, kvctl member list says why the spare gets no vote."
+            ),
+            new(
                 "disk_io",
                 Degraded,
                 FindStuckDisk,
@@ -485,6 +491,18 @@ internal sealed class HealthService(
                 $"The commit index stands still at {status.CommitIndex}, because the leader's entries reach no majority"
             )
             : null;
+
+    /// <summary>An autoscaler stops the next voter once a new node is ready, which would now end the quorum.</summary>
+    private HealthFault? FindUntakenVote()
+    {
+        Configuration? members = node.StatusOrNull?.AppliedConfiguration;
+        if (members?.Find(node.Id) is not { IsSpare: true } || !members.Voters.Any(voter => voter.IsStopped))
+        {
+            return null;
+        }
+
+        return new("A voter has stopped, and this spare has not taken its vote");
+    }
 
     /// <summary>Passes if the node has lost files: it then holds its writes back, although its disk works.</summary>
     private HealthFault? FindStuckDisk() =>

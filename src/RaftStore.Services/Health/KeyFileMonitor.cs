@@ -120,15 +120,29 @@ internal sealed partial class KeyFileMonitor(
             faults.Add($"--data-key-file lacks the key {string.Join(", ", missing)}, which the disk needs");
         }
 
-        // Both flags may name one file, whose old lines must then stay until the old backups are pruned.
-        IEnumerable<string> oldLines = ReadBackupKeys(path, faults: []).Skip(1);
         bool hasNext = inFile.Current != current && inFile.Current != DataKeyId.None;
         return new DataKeyStatus(current.ToString(), old?.Select(key => key.ToString()).ToArray())
         {
             Missing = missing.Length > 0 ? missing : null,
             Next = hasNext ? inFile.Current.ToString() : null,
-            BackupsNeedOld = backups?.NeededKeys.Intersect(oldLines).Any() == true ? true : null,
+            BackupsNeedOld = BackupsMayNeedOldLine(path) ? true : null,
         };
+    }
+
+    /// <summary>Both flags may name one file, whose old lines must then stay as long as the old backups.</summary>
+    private bool BackupsMayNeedOldLine(string path)
+    {
+        if (backups is null || settings.BackupKeyFile is null)
+        {
+            return false;
+        }
+
+        // After a restore, the target also holds the backups of the earlier cluster, which this node does not list.
+        bool hasAncestor = node.DataDirectory.Identity?.Lineage.Ancestors.Length > 0;
+        IEnumerable<string> needed = hasAncestor
+            ? ReadBackupKeys(settings.BackupKeyFile, faults: [])
+            : backups.NeededKeys;
+        return ReadBackupKeys(path, faults: []).Skip(1).Intersect(needed).Any();
     }
 
     /// <returns>Null if the disk has failed, which other health checks report.</returns>

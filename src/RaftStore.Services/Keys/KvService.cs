@@ -482,6 +482,27 @@ internal sealed class KvService(
     }
 
     /// <summary>
+    /// Holds a write until a node that was cut off has asked for a successor of its cluster. Otherwise the node could
+    /// acknowledge the write, and then be superseded with it.
+    /// </summary>
+    /// <returns>False if the write must be refused.</returns>
+    private async ValueTask<bool> WaitUntilAskedAsync(ServiceCallContext call)
+    {
+        while (host.MustAskForSuccessor)
+        {
+            bool isLeaderless = Replica.Status.IsLeaderless && !call.WaitsForLeader;
+            if (isLeaderless || host.Clock.NowMs >= call.DeadlineMs || host.Stopping.IsCancellationRequested)
+            {
+                return false;
+            }
+
+            await host.DelayAsync(settings.HeartbeatMs);
+        }
+
+        return true;
+    }
+
+    /// <summary>
     /// Checks a command, proposes it, and waits for its outcome. A usual write is suspended only once, at the end.
     /// </summary>
     /// <param name="unguarded">
@@ -497,6 +518,15 @@ internal sealed class KvService(
         ContinuationThread resumeOn = ContinuationThread.ThreadPool
     )
     {
+        if (host.MustAskForSuccessor)
+        {
+            call = call with { DeadlineMs = DeadlineOf(call) };
+            if (!await WaitUntilAskedAsync(call))
+            {
+                return RefuseWrite(RefusalReason.NoLeader);
+            }
+        }
+
         AdmissionTicket admission = fairness.Admit(call, seats, isWrite: true);
         if (admission.Queued is not null)
         {

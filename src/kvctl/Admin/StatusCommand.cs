@@ -147,7 +147,7 @@ internal static class StatusCommand
             { Next: { } next } => $"the file's first key, {next}, is not in use yet, so keep the old keys and restart",
             { Old: null } => "the disk does not respond, so keep the old keys",
             { Old: [_, ..] old } => $"still on disk: {string.Join(", ", old.Select(DescribeOldKey))}",
-            { BackupsNeedOld: true } => "the backups still need an old key of this file",
+            { BackupsNeedOld: true } => "backups may still need an old key of this file",
             _ => "no other key is needed",
         };
 

@@ -184,7 +184,7 @@ public sealed class EncryptionTests : IDisposable
 
         await File.WriteAllLinesAsync(KeyFile, [next, old]);
         await RestartEachAsync(cluster);
-        await StatusSaysAsync(cluster, "the backups still need an old key");
+        await StatusSaysAsync(cluster, "backups may still need an old key");
 
         await File.WriteAllTextAsync(KeyFile, next);
         await StatusSaysAsync(cluster, "which the backups need");

@@ -23,10 +23,10 @@ public sealed class HealthTests
         (_, string probe) = await cluster.Nodes[0].Http.SendJsonAsync(HttpMethod.Get, "/readyz?verbose", null);
 
         // Only a bug makes a job fail, so JobFailureTests has that fault.
-        Assert.Equal(
-            string.Concat(HealthFaults.Checks.Select(row => $"[+]{row.Check} ok\n")) + "[+]jobs ok\nok\n",
-            probe
-        );
+        // MachineReplacementTests and JobFailureTests cause the faults of these two.
+        List<string> checks = [.. HealthFaults.Checks.Select(row => row.Check), "jobs"];
+        checks.Insert(checks.IndexOf("disk_io"), "spare");
+        Assert.Equal(string.Concat(checks.Select(check => $"[+]{check} ok\n")) + "ok\n", probe);
     }
 
     [Fact]

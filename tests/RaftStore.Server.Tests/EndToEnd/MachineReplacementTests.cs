@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Security.Cryptography;
 using System.Text.Json;
 using RaftStore.Testing;
 
@@ -64,6 +65,29 @@ public sealed class MachineReplacementTests : IDisposable
 
         DiscoveringNode StartIn(char zone) =>
             Start($"n{_started.Count + 1}", host: _started.Count + 1, size: 3, "--zone", $"{zone}");
+    }
+
+    // Defect: the spare was ready, so the next stop ended the quorum.
+    [Fact]
+    public async Task Spare_TooSmallForAStoppedVotersPlace_IsNotReady()
+    {
+        DiscoveringNode[] nodes = [.. Enumerable.Range(1, 3).Select(host => Start($"n{host}", host, size: 3))];
+        await HasOnlyRunningVotersAsync();
+        for (int key = 0; key < 50; key++)
+        {
+            string value = Convert.ToBase64String(RandomNumberGenerator.GetBytes(400_000));
+            await HoldsAsync("a put", async () =>
+                (await nodes[0].Http.PutAsync($"{key}", value)).Outcome == Outcome.Done
+            );
+        }
+
+        DiscoveringNode small = Start("n4", host: 4, size: 3, "--max-memory", "128MiB");
+        await HoldsAsync("the spare is ready", small.Http.IsReadyAsync);
+
+        await StopAsync(nodes[2], isKilled: false);
+
+        Assert.Contains("No spare has taken this node's vote", nodes[2].Output);
+        await HoldsAsync("the spare is not ready", async () => !await small.Http.IsReadyAsync());
     }
 
     // https://github.com/hashicorp/consul/issues/8118

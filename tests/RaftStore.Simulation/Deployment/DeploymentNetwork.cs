@@ -29,7 +29,7 @@ internal sealed class DeploymentNetwork(DeployedCluster cluster, NodeProcess cal
                 ProbeResponse.Parse(asked.Welcome(HandshakeRules.CreateProbe(asker), caller.Node)),
                 ""
             )
-            : new PeerProbeResult(null, NoResponse);
+            : new PeerProbeResult(null, NoResponse) { IsRefused = !cluster.IsSilent(caller.Node, address) };
 
     public Task<ProbedNode?> IdentifyAsync(string url, int timeoutMs) =>
         throw new NotSupportedException("No simulated member runs with --join.");

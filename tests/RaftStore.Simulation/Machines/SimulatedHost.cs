@@ -121,6 +121,11 @@ internal sealed class SimulatedHost : MemberHost, IIssuerTransport, IDisposable
     /// <summary>Cancelled when the process has ended. Its clients then lose their connections.</summary>
     public CancellationToken Ended { get; }
 
+    /// <summary>What <see cref="MustAskForSuccessor"/> says. This host looks for no other clusters.</summary>
+    public bool WasCutOff { get; set; }
+
+    public override bool MustAskForSuccessor => WasCutOff;
+
     /// <summary>Never cancelled, because a simulated process ends without warning.</summary>
     public override CancellationToken Stopping => CancellationToken.None;
 

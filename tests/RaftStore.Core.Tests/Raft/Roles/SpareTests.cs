@@ -257,6 +257,36 @@ public sealed class SpareTests
         Assert.True(Members.IsVoter(flapping.Id));
     }
 
+    // Defect: the new leader had never heard from the node, and took it for a new one.
+    [Fact]
+    public void Spare_IsDownWhileTheLeaderChanges_MustStillBecomeSteady()
+    {
+        StartInThreeZones();
+        TestMember flapping = Follower();
+        Add(Spare("s") with { Placement = new Placement($"z{Leader.Id}") });
+        Stop(flapping);
+        Return(flapping);
+        _cluster.Crash(flapping);
+        Assert.Equal(TransferStatus.Started, _cluster.Transfer(Leader, Follower().Id));
+        _cluster.Run(SlackMs);
+
+        _cluster.Restart(flapping);
+
+        _cluster.Run(GraceMs - Second);
+        Assert.True(Members.IsLearner(flapping.Id));
+    }
+
+    [Fact]
+    public void Spare_WithAStoppedVotersName_ReplacesItWithoutTheGracePeriod()
+    {
+        Start(3);
+        TestMember stopping = Follower();
+        Stop(stopping);
+        _cluster.Run(2 * Second);
+
+        AssertReplaced(stopping, Add(Spare(Members.Find(stopping.Id)!.Name)), voters: 3);
+    }
+
     [Fact]
     public void Quarantined_NeitherKeepsNorGetsAVote()
     {
@@ -351,6 +381,10 @@ public sealed class SpareTests
         NodeId spare = Add(Spare("s") with { PeerAddress = Members.Find(gone.Id)!.PeerAddress });
 
         AssertReplaced(gone, spare, voters: 5);
+
+        // Defect: it was removed as if by an operator, and could not come back at another address.
+        _cluster.Run(GraceMs + SlackMs);
+        Assert.Equal<NodeId>([gone.Id], Members.Evicted);
     }
 
     [Fact]

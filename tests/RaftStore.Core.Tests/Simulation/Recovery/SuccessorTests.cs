@@ -126,8 +126,27 @@ public sealed class SuccessorTests
 
         AwaitServing(nodes[1..]);
         AssertStanding(Standing.Held, nodes[0]);
+
+        // Defect: the silence of a broken link counted as a stop, and the stale copy began to serve.
+        _world.CutOff([nodes[0].Machine], LongMs * 1000L);
+        AssertNeverRun([nodes[0]]);
         Stop(nodes[1..]);
         AwaitServing(nodes[0]);
+    }
+
+    // Defect: the copy began at once, and superseded the healthy cluster.
+    [Theory, MemberData(nameof(Runs))]
+    public void OneNodeOfAHealthyCluster_StartsWhileAnotherRestarts_IsHeld(ulong seed, bool discovers)
+    {
+        DeployedNode[] nodes = Deploy(seed, discovers, voters: 3);
+        Stop(nodes[0], nodes[2]);
+        Recover(nodes[0]);
+        _world.RunFor(3_000);
+        nodes[0].Launch();
+        nodes[2].StartAfter(3_000_000);
+
+        AssertNeverRun([nodes[0]]);
+        AwaitServing(nodes[1..]);
     }
 
     [Theory, MemberData(nameof(Runs))]

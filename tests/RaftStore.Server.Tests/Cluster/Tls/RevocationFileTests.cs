@@ -108,6 +108,19 @@ public sealed class RevocationFileTests : IDisposable
     }
 
     [Fact]
+    public void List_LosesARevocation_Warns()
+    {
+        LineLogger log = new();
+        File.WriteAllText(ListFile, RevocationLists.Of(_ca, days: 7, _leaked));
+        RevocationFile file = new(ListFile, Supervisors.Strict(), log);
+        Assert.DoesNotContain(log.Lines, line => line.Contains("accepted again"));
+
+        Replace(file, RevocationLists.Of(_other, days: 7));
+
+        Assert.Contains(log.Lines, line => line.Contains("accepted again"));
+    }
+
+    [Fact]
     public void List_ExpiredAtTheStart_IsInForceAndWarns()
     {
         RevocationFile file = Open(RevocationLists.Of(_ca, days: -1, _leaked));
