@@ -68,5 +68,5 @@ public sealed record PeerInfo
     public int Voters { get; init; }
 
     /// <inheritdoc cref="Configuration.Evicted"/>
-    public IReadOnlyList<NodeId> Evicted { get; init; } = [];
+    public ImmutableArray<NodeId> Evicted { get; init; } = [];
 }

@@ -117,7 +117,7 @@ public sealed record HandshakeResponse
     public int Voters { get; init; }
 
     /// <inheritdoc cref="Configuration.Evicted"/>
-    [ProtoMember(25, IsPacked = true)]
+    [ProtoMember(25)]
     public ImmutableArray<uint> Evicted { get; init; } = [];
 }
 

@@ -22,8 +22,7 @@ public sealed class HealthTests
 
         (_, string probe) = await cluster.Nodes[0].Http.SendJsonAsync(HttpMethod.Get, "/readyz?verbose", null);
 
-        // Only a bug makes a job fail, so JobFailureTests has that fault.
-        // MachineReplacementTests and JobFailureTests cause the faults of these two.
+        // Only a bug makes a job fail, so JobFailureTests has that fault. MachineReplacementTests has the spare's.
         List<string> checks = [.. HealthFaults.Checks.Select(row => row.Check), "jobs"];
         checks.Insert(checks.IndexOf("disk_io"), "spare");
         Assert.Equal(string.Concat(checks.Select(check => $"[+]{check} ok\n")) + "ok\n", probe);
