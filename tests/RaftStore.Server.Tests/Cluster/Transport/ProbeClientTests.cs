@@ -42,6 +42,7 @@ public sealed class ProbeClientTests
             InitialMembers = InitialCluster.Create([("n1", "a:1"), ("n2", "b:2")]),
             IsFirm = true,
             UnboundAddresses = ["fd00::2"],
+            Evicted = [new NodeId(7)],
             ExpectsSender = true,
         };
 
@@ -49,12 +50,14 @@ public sealed class ProbeClientTests
 
         Assert.True(InitialCluster.AreEqual(said.InitialMembers, heard.InitialMembers!));
         Assert.Equal(said.UnboundAddresses, heard.UnboundAddresses);
+        Assert.Equal<NodeId>(said.Evicted, heard.Evicted);
         Assert.Equal(
             said,
             heard with
             {
                 InitialMembers = said.InitialMembers,
                 UnboundAddresses = said.UnboundAddresses,
+                Evicted = said.Evicted,
             }
         );
     }
