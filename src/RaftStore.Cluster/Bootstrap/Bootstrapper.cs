@@ -180,15 +180,15 @@ internal sealed class Bootstrapper : IDisposable
     }
 
     /// <summary>Creates <see cref="ForeignNodes"/> unless it exists. It adds to the responses to probes.</summary>
-    /// <param name="members">The members on the disk.</param>
+    /// <param name="readMembers">Reads the members on the disk: from the log too, or only from the snapshot.</param>
     /// <param name="save">Makes a new identity durable.</param>
     public ForeignNodeFinder LookForOtherClusters(
         NodeIdentity identity,
-        Configuration members,
+        Func<bool, Configuration> readMembers,
         Action<NodeIdentity> save
     )
     {
-        ForeignNodeFinder finder = ForeignNodes ?? new(_settings, identity, members, Save, _environment, _log);
+        ForeignNodeFinder finder = ForeignNodes ?? new(_settings, identity, readMembers, Save, _environment, _log);
         Volatile.Write(ref _foreignNodes, finder);
         return finder;
 

@@ -17,12 +17,12 @@ namespace RaftStore.Cluster.Bootstrap;
 /// A node that has data runs only once <see cref="MayStartAsync"/> agrees. Every running node then calls
 /// <see cref="RunAsync"/>. Any thread may read the properties, and call <see cref="Describe"/>.
 /// </remarks>
-/// <param name="stored">The members on the disk, which count until the node runs.</param>
+/// <param name="readMembers">Reads the members on the disk: from the log too, or only from the snapshot.</param>
 /// <param name="save">Makes a new lineage durable.</param>
 internal sealed class ForeignNodeFinder(
     ServerSettings settings,
     NodeIdentity identity,
-    Configuration stored,
+    Func<bool, Configuration> readMembers,
     Action<Lineage> save,
     BootstrapEnvironment environment,
     ILogger log
@@ -59,6 +59,10 @@ internal sealed class ForeignNodeFinder(
     /// <summary>Until then, a node that has never served waits to see whether old voters get a quorum.</summary>
     private readonly long _beginsByMs = environment.NowMs + Succession.ReleaseMs;
 
+    /// <summary>The members on the disk, which count until the node runs.</summary>
+    private volatile Configuration _stored = readMembers(false);
+
+    private bool _hasReadLog;
     private volatile Lineage _lineage = identity.Lineage;
     private volatile ForeignNodes? _found;
     private volatile Replica? _replica;
@@ -119,7 +123,7 @@ internal sealed class ForeignNodeFinder(
             _ => null,
         };
 
-    private Configuration Members => _replica?.Status.AppliedConfiguration ?? stored;
+    private Configuration Members => _replica?.Status.AppliedConfiguration ?? _stored;
 
     private bool HasLeader => _replica is { Status.Leader.IsNone: false };
 
@@ -255,24 +259,39 @@ internal sealed class ForeignNodeFinder(
 
     /// <summary>
     /// Asks the members for a successor. A peer that has a quorum settles the question, so a restart in a working
-    /// cluster does not wait for a machine that is off.
+    /// cluster neither waits for a machine that is off, nor reads its log twice.
     /// </summary>
     private async Task<bool> MayResumeAsync()
     {
-        List<Task<ProbeResult>> pending = [.. AddressesOf(OtherMembers()).Select(ProbeAsync)];
         List<ProbeResult> probes = [];
-        PeerInfo[] believed = [];
-        while (pending.Count > 0 && !believed.Any(node => node.Cluster == _self.Cluster && node.HasQuorum))
+        await AskMembersAsync(probes);
+        if (!_hasReadLog && !HasPeerWithQuorum(probes))
+        {
+            _hasReadLog = true;
+            _stored = readMembers(true);
+            await AskMembersAsync(probes);
+        }
+
+        PeerInfo[] believed = Believe(probes);
+        Change(Succession.OfMember(_self.Cluster, _lineage, QuorumState.Missing, believed));
+        return Standing == Standing.Serving && !Succession.AwaitsSuccessor(_self.Cluster, believed);
+    }
+
+    /// <summary>Adds the probes of the members that have none yet, until one of them has a quorum.</summary>
+    private async Task AskMembersAsync(List<ProbeResult> probes)
+    {
+        IEnumerable<string> addresses = AddressesOf(OtherMembers()).Except(probes.Select(probe => probe.Address));
+        List<Task<ProbeResult>> pending = [.. addresses.Select(ProbeAsync)];
+        while (pending.Count > 0 && !HasPeerWithQuorum(probes))
         {
             Task<ProbeResult> done = await Task.WhenAny(pending);
             pending.Remove(done);
             probes.Add(await done);
-            believed = Believe(probes);
         }
-
-        Change(Succession.OfMember(_self.Cluster, _lineage, QuorumState.Missing, believed));
-        return Standing == Standing.Serving && !Succession.AwaitsSuccessor(_self.Cluster, believed);
     }
+
+    private bool HasPeerWithQuorum(List<ProbeResult> probes) =>
+        Believe(probes).Any(node => node.Cluster == _self.Cluster && node.HasQuorum);
 
     /// <summary>Asks whether an ancestor still runs.</summary>
     private async Task<bool> MayBeginAsync()

@@ -477,8 +477,11 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     /// <summary>Runs a node that has data, unless it has to leave the clients to an ancestor or a successor.</summary>
     private async Task ResumeAsync(NodeIdentity identity, BootstrapEnvironment environment)
     {
-        Configuration members = NodeRecovery.ReadMembers(Files, _directory!, identity);
-        ForeignNodeFinder finder = _bootstrapper!.LookForOtherClusters(identity, members, SaveIdentity);
+        ForeignNodeFinder finder = _bootstrapper!.LookForOtherClusters(
+            identity,
+            readsLog => NodeRecovery.ReadMembers(Files, _directory!, identity, readsLog),
+            SaveIdentity
+        );
 
         // Listen before asking. Of two nodes that start at the same time, at least one then finds the other.
         _listener!.Start();
@@ -654,7 +657,11 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
             }
 
             PeerTransport transport = running.Transport;
-            ForeignNodeFinder finder = _bootstrapper.LookForOtherClusters(identity, transport.Members, SaveIdentity);
+            ForeignNodeFinder finder = _bootstrapper.LookForOtherClusters(
+                identity,
+                _ => transport.Members,
+                SaveIdentity
+            );
             try
             {
                 finder.Enter(running.Replica, transport.HasConnectionFrom);

@@ -108,8 +108,14 @@ public static class NodeRecovery
     }
 
     /// <summary>Reads the members as of the last entry, without loading the store or changing any file.</summary>
+    /// <param name="readsLog">False to stop at the snapshot, which is much quicker.</param>
     /// <returns>The last members that could be read. <see cref="Recover"/> reports any damage.</returns>
-    public static Configuration ReadMembers(IFileSystem files, DataDirectory directory, NodeIdentity identity)
+    public static Configuration ReadMembers(
+        IFileSystem files,
+        DataDirectory directory,
+        NodeIdentity identity,
+        bool readsLog
+    )
     {
         Configuration members = identity.InitialMembers;
         try
@@ -118,6 +124,11 @@ public static class NodeRecovery
                 .OpenReadOnly(files, directory.SnapshotPath, identity.Cluster, directory.Keys)
                 .Latest?.Metadata;
             members = snapshot?.Configuration ?? members;
+            if (!readsLog)
+            {
+                return members;
+            }
+
             RecoveredLog log = WriteAheadLog.Read(
                 files,
                 directory.WalPath,

@@ -103,8 +103,11 @@ internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
                 );
                 if (_directory.Identity is { State: BootstrapPhase.Formed } identity)
                 {
-                    Configuration members = NodeRecovery.ReadMembers(Node.Machine.Disk, _directory, identity);
-                    ForeignNodeFinder finder = _bootstrapper.LookForOtherClusters(identity, members, SaveIdentity);
+                    ForeignNodeFinder finder = _bootstrapper.LookForOtherClusters(
+                        identity,
+                        readsLog => NodeRecovery.ReadMembers(Node.Machine.Disk, _directory, identity, readsLog),
+                        SaveIdentity
+                    );
                     environment.Start(Job.Startup, () => ResumeAsync(finder, identity));
                 }
                 else
@@ -307,7 +310,7 @@ internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
         _bootstrapper!.BecameMember(identity.Cluster, identity.Node, () => Transport!.Members);
         Start(Transport!.RunAsync);
         Start(new AddressPublisher(StartedReplica, Clock, Transport.Self, ProbeAsync, this).RunAsync);
-        ForeignNodeFinder finder = _bootstrapper.LookForOtherClusters(identity, Transport.Members, SaveIdentity);
+        ForeignNodeFinder finder = _bootstrapper.LookForOtherClusters(identity, _ => Transport.Members, SaveIdentity);
         finder.Enter(StartedReplica, Transport.HasConnectionFrom);
         Supervisor.Start(Job.Discovery, () => finder.RunAsync(() => Node.Restart("it is superseded"), Stopping));
     }
