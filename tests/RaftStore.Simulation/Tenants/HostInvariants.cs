@@ -1,5 +1,4 @@
 using System.Net;
-using RaftStore.Cluster.Limits;
 using RaftStore.Cluster.Overload;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Node.Watches;

@@ -1,11 +1,9 @@
 using Grpc.Core;
-using RaftStore.Cluster.Limits;
 using RaftStore.Cluster.Overload;
 using RaftStore.Etcd;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Etcd;
-using RaftStore.Services.Limits;
 using RaftStore.Simulation.Machines;
 
 namespace RaftStore.Simulation.Tenants;

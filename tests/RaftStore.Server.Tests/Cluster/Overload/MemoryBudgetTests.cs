@@ -1,12 +1,6 @@
-using System.Net;
-using Microsoft.AspNetCore.Connections;
-using Microsoft.Extensions.Logging.Abstractions;
-using Microsoft.Extensions.Time.Testing;
 using RaftStore.Cluster.Hosting;
-using RaftStore.Cluster.Limits;
 using RaftStore.Cluster.Overload;
 using RaftStore.Kv;
-using RaftStore.Server.Connections;
 using RaftStore.Server.Tests.Support;
 
 namespace RaftStore.Cluster.Tests.Overload;

@@ -1,5 +1,4 @@
 using Microsoft.AspNetCore.Http;
-using RaftStore.Cluster.Limits;
 using RaftStore.Server.Api;
 using RaftStore.Server.Requests;
 using RaftStore.Server.Tests.Support;

@@ -1,18 +1,10 @@
 using System.Buffers;
 using System.IO.Pipelines;
-using System.Net;
 using Microsoft.AspNetCore.Connections;
-using Microsoft.AspNetCore.Http;
-using Microsoft.Extensions.Logging.Abstractions;
-using Microsoft.Extensions.Time.Testing;
-using RaftStore.Cluster.Limits;
 using RaftStore.Cluster.Overload;
-using RaftStore.Cluster.Settings;
 using RaftStore.Node.Threads;
 using RaftStore.Server.Connections;
-using RaftStore.Server.Overload;
 using RaftStore.Server.Tests.Support;
-using RaftStore.Services.Limits;
 
 namespace RaftStore.Server.Tests.Connections;
 

@@ -1,7 +1,6 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using System.Net.Sockets;
-using RaftStore.Cluster.Overload;
 using RaftStore.Server.Connections;
 using RaftStore.Server.Tests.Support;
 

@@ -4,10 +4,8 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using RaftStore.Cluster.Hosting;
-using RaftStore.Cluster.Limits;
 using RaftStore.Cluster.Overload;
 using RaftStore.Etcd;
-using RaftStore.Server.Connections;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Tests.Overload;
 

@@ -2,7 +2,6 @@ using System.IO.Pipelines;
 using System.Text;
 using Grpc.Core;
 using Microsoft.Extensions.Time.Testing;
-using RaftStore.Cluster.Limits;
 using RaftStore.Cluster.Overload;
 using RaftStore.Etcd;
 using RaftStore.Server.Api.Etcd;
@@ -10,7 +9,6 @@ using RaftStore.Server.Overload;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
-using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Tests.Etcd;
 

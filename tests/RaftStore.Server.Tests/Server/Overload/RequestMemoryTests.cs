@@ -1,6 +1,5 @@
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Time.Testing;
-using RaftStore.Cluster.Limits;
 using RaftStore.Cluster.Overload;
 using RaftStore.Server.Api;
 using RaftStore.Server.Overload;

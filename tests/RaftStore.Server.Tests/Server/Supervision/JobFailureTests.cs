@@ -7,7 +7,6 @@ using Microsoft.AspNetCore.Identity;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using RaftStore.Cluster.Hosting;
-using RaftStore.Cluster.Limits;
 using RaftStore.Cluster.Overload;
 using RaftStore.Cluster.Settings;
 using RaftStore.Etcd;

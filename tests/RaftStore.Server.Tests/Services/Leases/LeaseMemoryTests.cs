@@ -1,10 +1,8 @@
 using System.Net;
 using Grpc.Core;
-using RaftStore.Cluster.Limits;
 using RaftStore.Etcd;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Errors;
-using RaftStore.Services.Status;
 
 namespace RaftStore.Services.Tests.Leases;
 

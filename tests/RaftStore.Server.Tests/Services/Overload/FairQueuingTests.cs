@@ -1,7 +1,6 @@
 using System.Net;
 using System.Text;
 using Grpc.Core;
-using RaftStore.Cluster.Limits;
 using RaftStore.Cluster.Overload;
 using RaftStore.Etcd;
 using RaftStore.Server.Tests.Support;

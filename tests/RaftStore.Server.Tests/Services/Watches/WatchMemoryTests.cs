@@ -1,6 +1,5 @@
 using System.Net;
 using Grpc.Core;
-using RaftStore.Cluster.Limits;
 using RaftStore.Cluster.Overload;
 using RaftStore.Etcd;
 using RaftStore.Kv;
@@ -8,7 +7,6 @@ using RaftStore.Node.Watches;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
-using RaftStore.Services.Limits;
 using RaftStore.Services.Status;
 using RaftStore.Services.Watches;
 using static RaftStore.TestKit.EtcdCaller;
