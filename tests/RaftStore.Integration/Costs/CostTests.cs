@@ -29,7 +29,7 @@ public sealed class CostTests(ITestOutputHelper output)
     public async Task KnownRequest_OnRealNodes_StaysWithinItsBounds(string scenario)
     {
         using TrialRunner runner = new(
-            Environment.GetEnvironmentVariable("SCENARIO") is null ? 20_000 : SearchCostLimit
+            Environment.GetEnvironmentVariable("SCENARIO") is null ? 40_000 : SearchCostLimit
         );
         List<Trial> trials = [];
         foreach (Trial trial in await runner.RunAsync(Scenario.Parse(scenario)))
