@@ -27,7 +27,8 @@ internal abstract class LoopComponent
 
     /// <summary>
     /// Called after the inputs are handled. The component may submit proposals or requests to the core; the core's
-    /// output is processed in the same iteration.
+    /// output is processed in the same iteration. After entries were applied or a ReadIndex has ended, this method is
+    /// called again before the loop sleeps.
     /// </summary>
     public virtual void Submit() { }
 

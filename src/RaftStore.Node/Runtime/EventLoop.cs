@@ -30,6 +30,10 @@ internal sealed class EventLoop
     // The end of the planned sleep; long.MinValue if none is planned.
     private long _wakeMs = long.MinValue;
 
+    // True if the last iteration ended a ReadIndex or applied entries. Both happen after Submit, and both can leave a
+    // component with something to submit: the next ReadIndex, a write to retry, or a job's next command.
+    private bool _mustSubmitAgain;
+
     public EventLoop(LoopContext context, LoopComponents components)
     {
         _context = context;
@@ -55,8 +59,8 @@ internal sealed class EventLoop
     /// <inheritdoc cref="LeaderClock.OffsetMs"/>
     public long LeaderTimeOffsetMs => _components.LeaderClock.OffsetMs;
 
-    /// <summary>True if entries are waiting to be applied, so the next iteration must start at once.</summary>
-    public bool HasWork => _components.Applier.HasWork;
+    /// <inheritdoc cref="Replica.HasWork"/>
+    public bool HasWork => _mustSubmitAgain || _components.Applier.HasWork;
 
     /// <summary>Selects the threads on which callers' continuations run.</summary>
     public ContinuationMode ContinuationMode
@@ -107,10 +111,12 @@ internal sealed class EventLoop
             component.Submit();
         }
 
+        bool wasReadIndexPending = _components.Reads.IsReadIndexPending;
         worked |= _components.Ready.Process();
+        _mustSubmitAgain = wasReadIndexPending && !_components.Reads.IsReadIndexPending;
         if (_components.Applier.Apply())
         {
-            worked = true;
+            _mustSubmitAgain = true;
             foreach (LoopComponent component in _ordered)
             {
                 component.Applied();

@@ -342,7 +342,8 @@ public sealed class Replica
     public bool WaitForInput(int timeoutMs) => _loop.WaitForInput(timeoutMs);
 
     /// <summary>
-    /// True if entries are waiting to be applied, so the next iteration should not wait for input. Event loop only.
+    /// True if the next iteration must not wait for input: entries are waiting to be applied, or the last iteration may
+    /// have left a component with something to submit. Event loop only.
     /// </summary>
     public bool HasWork => _loop.HasWork;
 

@@ -52,7 +52,8 @@ internal sealed class ApplyDelay(SimulatedWorld world, SimulatedMachine machine)
         );
         if (replica.HasWork)
         {
-            world.Coverage.Hit("event loop checked its inputs while applying");
+            bool isApplying = replica.Core.AppliedIndex < replica.Core.CommitIndex;
+            world.Coverage.Hit("event loop checked its inputs while applying", isApplying ? 1 : 0);
             machine.ScheduleLoop(0);
         }
     }

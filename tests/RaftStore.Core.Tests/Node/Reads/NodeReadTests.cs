@@ -90,6 +90,27 @@ public sealed class NodeReadTests
         Assert.Equal(RefusalReason.None, cluster.Await(second));
     }
 
+    // Defect: the second read waited for the next tick, up to 10 ms.
+    [Fact]
+    public void ConfirmRead_DuringAConfirmationOnASleepingLoop_CompletesWithoutAnyTimePassing()
+    {
+        ReplicaCluster cluster = new(3);
+        TestNode leader = cluster.RunUntilLeader();
+        TestNode follower = cluster.Followers[0];
+        follower.MaxSleepMs = 250;
+        leader.IsPaused = true;
+        ValueTask<RefusalReason> first = Confirm(cluster, follower);
+        cluster.Settle();
+        ValueTask<RefusalReason> second = Confirm(cluster, follower);
+        cluster.Settle();
+
+        leader.IsPaused = false;
+        cluster.Settle();
+
+        Assert.Equal(RefusalReason.None, ReplicaCluster.Result(first));
+        Assert.Equal(RefusalReason.None, ReplicaCluster.Result(second));
+    }
+
     [Fact]
     public void WaitForRevision_FollowerAppliesLate_CompletesOnceApplied()
     {

@@ -7,11 +7,15 @@ namespace RaftStore.Node.Tests.Writes;
 /// <summary>What happens to requests when their leader dies.</summary>
 public sealed class FailoverTests
 {
-    [Fact]
-    public void Requests_LeaderDiesBeforeItSeesThem_SucceedWithoutAnyTimePassing()
+    // Defect: on a loop that sleeps, a retried write waited for the next tick.
+    [Theory]
+    [InlineData(0)]
+    [InlineData(250)]
+    public void Requests_LeaderDiesBeforeItSeesThem_SucceedWithoutAnyTimePassing(int maxSleepMs)
     {
         ReplicaCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
+        cluster.Nodes.ForEach(node => node.MaxSleepMs = maxSleepMs);
         TestNode[] followers = [.. cluster.Followers];
         leader.IsPaused = true;
         ValueTask<ProposalOutcome>[] writes =
