@@ -2,13 +2,13 @@
 #
 #   docker build -f Containerfile -t raftstore .
 
-FROM --platform=$BUILDPLATFORM docker.io/library/debian:12-slim AS unpack
+FROM --platform=$BUILDPLATFORM docker.io/library/debian:13-slim AS unpack
 ARG TARGETARCH
 COPY dist/raftstore_*_${TARGETARCH}.deb /raftstore.deb
 RUN dpkg-deb --extract /raftstore.deb /package && mkdir -p /state/raftstore
 
-# glibc, OpenSSL and CA certificates, without a shell or a package manager.
-FROM gcr.io/distroless/base-debian12:nonroot
+# glibc, OpenSSL and CA certificates, without a shell or a package manager. Debian 13 has OpenSSL 3.5, whose handshakes cost less than those of 3.0.
+FROM gcr.io/distroless/base-debian13:nonroot
 LABEL org.opencontainers.image.title=RaftStore org.opencontainers.image.licenses=Apache-2.0
 COPY --from=unpack /package/usr/bin/ /usr/bin/
 COPY --from=unpack /package/usr/share/doc/raftstore/copyright /package/usr/share/doc/raftstore/THIRD-PARTY-NOTICES.gz /usr/share/doc/raftstore/
