@@ -180,11 +180,11 @@ internal sealed class Bootstrapper : IDisposable
     }
 
     /// <summary>Creates <see cref="ForeignNodes"/> unless it exists. It adds to the responses to probes.</summary>
-    /// <param name="readMembers">Reads the members on the disk: from the log too, or only from the snapshot.</param>
+    /// <param name="readMembers">Reads the members on the disk.</param>
     /// <param name="save">Makes a new identity durable.</param>
     public ForeignNodeFinder LookForOtherClusters(
         NodeIdentity identity,
-        Func<bool, Configuration> readMembers,
+        Func<MemberSource, Configuration> readMembers,
         Action<NodeIdentity> save
     )
     {

@@ -7,6 +7,19 @@ using RaftStore.Storage;
 
 namespace RaftStore.Cluster.Bootstrap;
 
+/// <summary>Where a starting node reads its members from.</summary>
+internal enum MemberSource
+{
+    /// <summary>The header of the snapshot. That is quick, but the log may have changed the members since.</summary>
+    Snapshot,
+
+    /// <summary>The whole log, without loading the store or changing any file.</summary>
+    Log,
+
+    /// <summary>The node's recovery, which reads the whole log anyway. The node keeps the result for its start.</summary>
+    Recovery,
+}
+
 /// <summary>
 /// Looks for nodes of other clusters where this node expects its peers: at the addresses of its members, in
 /// <c>--cluster</c> and <c>--join</c>, and behind <c>--discover</c>. Raft cannot notice these, because each of the
@@ -17,12 +30,12 @@ namespace RaftStore.Cluster.Bootstrap;
 /// A node that has data runs only once <see cref="MayStartAsync"/> agrees. Every running node then calls
 /// <see cref="RunAsync"/>. Any thread may read the properties, and call <see cref="Describe"/>.
 /// </remarks>
-/// <param name="readMembers">Reads the members on the disk: from the log too, or only from the snapshot.</param>
+/// <param name="readMembers">Reads the members on the disk.</param>
 /// <param name="save">Makes a new lineage durable.</param>
 internal sealed class ForeignNodeFinder(
     ServerSettings settings,
     NodeIdentity identity,
-    Func<bool, Configuration> readMembers,
+    Func<MemberSource, Configuration> readMembers,
     Action<Lineage> save,
     BootstrapEnvironment environment,
     ILogger log
@@ -60,7 +73,7 @@ internal sealed class ForeignNodeFinder(
     private readonly long _beginsByMs = environment.NowMs + Succession.ReleaseMs;
 
     /// <summary>The members on the disk, which count until the node runs.</summary>
-    private volatile Configuration _stored = readMembers(false);
+    private volatile Configuration _stored = readMembers(MemberSource.Snapshot);
 
     private bool _hasReadLog;
     private volatile Lineage _lineage = identity.Lineage;
@@ -259,7 +272,7 @@ internal sealed class ForeignNodeFinder(
 
     /// <summary>
     /// Asks the members for a successor. A peer that has a quorum settles the question, so a restart in a working
-    /// cluster neither waits for a machine that is off, nor reads its log twice.
+    /// cluster does not wait for a machine that is off. Without such a peer, the members in the log must be asked.
     /// </summary>
     private async Task<bool> MayResumeAsync()
     {
@@ -268,13 +281,31 @@ internal sealed class ForeignNodeFinder(
         if (!_hasReadLog && !HasPeerWithQuorum(probes))
         {
             _hasReadLog = true;
-            _stored = readMembers(true);
+            ReadLog(probes);
             await AskMembersAsync(probes);
         }
 
         PeerInfo[] believed = Believe(probes);
         Change(Succession.OfMember(_self.Cluster, _lineage, QuorumState.Missing, believed));
         return Standing == Standing.Serving && !Succession.AwaitsSuccessor(_self.Cluster, believed);
+    }
+
+    /// <summary>Learns the members as of the last entry, and removes the probes that are then out of date.</summary>
+    private void ReadLog(List<ProbeResult> probes)
+    {
+        PeerInfo[] believed = Believe(probes);
+        Lineage next = Succession.OfMember(_self.Cluster, _lineage, QuorumState.Missing, believed);
+        if (next.Standing == Standing.Superseded || Succession.AwaitsSuccessor(_self.Cluster, believed))
+        {
+            // The node will probably not run, so leave its files as they are.
+            _stored = readMembers(MemberSource.Log);
+            return;
+        }
+
+        _stored = readMembers(MemberSource.Recovery);
+
+        // A successor may have begun during the recovery. Ask again, except where that would cost a second timeout.
+        probes.RemoveAll(probe => probe.Node is not null || probe.IsRefused);
     }
 
     /// <summary>Adds the probes of the members that have none yet, until one of them has a quorum.</summary>

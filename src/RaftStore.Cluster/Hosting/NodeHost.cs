@@ -62,6 +62,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     private DataDirectory? _directory;
     private PeerListener? _listener;
     private Bootstrapper? _bootstrapper;
+    private RecoveredNode? _recovered; // under _lifecycle; set between the recovery and the start
     private RunningNode? _running;
     private MembersView? _members;
     private Task? _stopping; // written under _gate
@@ -479,7 +480,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     {
         ForeignNodeFinder finder = _bootstrapper!.LookForOtherClusters(
             identity,
-            readsLog => NodeRecovery.ReadMembers(Files, _directory!, identity, readsLog),
+            source => ReadMembers(identity, source),
             SaveIdentity
         );
 
@@ -496,7 +497,10 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
             if (await finder.WaitToStartAsync(Stopping))
             {
                 Begin();
+                return;
             }
+
+            DropRecovered();
         });
 
         void Begin()
@@ -506,6 +510,50 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
             {
                 _bootstrapper.Begin();
             }
+        }
+    }
+
+    private Configuration ReadMembers(NodeIdentity identity, MemberSource source)
+    {
+        if (source != MemberSource.Recovery)
+        {
+            return NodeRecovery.ReadMembers(Files, _directory!, identity, readsLog: source == MemberSource.Log);
+        }
+
+        lock (_lifecycle)
+        {
+            // A node that is stopping will not run, so any members will do.
+            return Recover(identity)?.FindMembers() ?? identity.InitialMembers;
+        }
+    }
+
+    /// <summary>Recovers the node, unless that is done already. Hold <see cref="_lifecycle"/>.</summary>
+    /// <returns>Null if the node is stopping.</returns>
+    private RecoveredNode? Recover(NodeIdentity identity)
+    {
+        if (Volatile.Read(ref _stopping) is not null || _progress.IsAbandoned)
+        {
+            return null;
+        }
+
+        try
+        {
+            _recovered ??= RunningNode.Recover(_settings, Files, _directory!, identity, Clock, _progress, _log);
+            return _recovered;
+        }
+        catch (OperationCanceledException) when (_progress.IsAbandoned)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>Frees the store and closes the log of a node that has recovered, but will not run.</summary>
+    private void DropRecovered()
+    {
+        lock (_lifecycle)
+        {
+            _recovered?.Log.Dispose();
+            _recovered = null;
         }
     }
 
@@ -632,30 +680,21 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     {
         lock (_lifecycle)
         {
-            if (Volatile.Read(ref _stopping) is not null)
+            if (Recover(identity) is not { } recovered)
             {
                 return;
             }
 
-            RunningNode running;
-            try
-            {
-                running = RunningNode.Start(
-                    _settings,
-                    Files,
-                    _directory!,
-                    identity,
-                    _bootstrapper!.AddressesToTry,
-                    new NodeDependencies(_network, Clock, Clients, Faults, _log, Budget, Tuning, Observer, Supervisor),
-                    _progress,
-                    OnRemoved
-                );
-            }
-            catch (OperationCanceledException) when (_progress.IsAbandoned)
-            {
-                return;
-            }
-
+            _recovered = null;
+            RunningNode running = RunningNode.Start(
+                _settings,
+                recovered,
+                _directory!,
+                identity,
+                _bootstrapper!.AddressesToTry,
+                new NodeDependencies(_network, Clock, Clients, Faults, _log, Budget, Tuning, Observer, Supervisor),
+                OnRemoved
+            );
             PeerTransport transport = running.Transport;
             ForeignNodeFinder finder = _bootstrapper.LookForOtherClusters(
                 identity,
@@ -844,6 +883,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
         Supervisor.BeginShutdown();
         _bootstrapper?.Dispose();
         _listener?.Dispose();
+        DropRecovered();
         Running?.Dispose();
         Faults?.Dispose();
         PeerCertificates?.Dispose();

@@ -69,33 +69,24 @@ internal sealed class RunningNode : IDisposable
     /// <summary>The connections to the node's peers.</summary>
     public PeerTransport Transport { get; }
 
-    /// <summary>Recovers the node from disk and starts its threads.</summary>
+    /// <summary>Loads the snapshot and replays the log. Nobody can reach the result until <see cref="Start"/>.</summary>
     /// <param name="directory">The open data directory; the caller still owns it.</param>
     /// <param name="identity">The node's identity in a formed cluster.</param>
-    /// <param name="addressesOf">
-    /// Returns the addresses to try for a member. Called before every connection attempt.
-    /// </param>
-    /// <param name="dependencies">What the node needs from its host.</param>
     /// <param name="progress">Receives the progress of recovery.</param>
-    /// <param name="onRemoved">Called, possibly repeatedly, when this node learns of its removal.</param>
+    /// <returns>The recovered node. Pass it to <see cref="Start"/>, or dispose of its log.</returns>
     /// <exception cref="DataDirectoryException">The data directory is corrupt.</exception>
-    public static RunningNode Start(
+    /// <exception cref="OperationCanceledException">The start was abandoned.</exception>
+    public static RecoveredNode Recover(
         ServerSettings settings,
         IFileSystem files,
         DataDirectory directory,
         NodeIdentity identity,
-        Func<Member, IReadOnlyList<string>> addressesOf,
-        NodeDependencies dependencies,
+        NodeClock clock,
         StartupProgress progress,
-        Action<Removal> onRemoved
+        ILogger log
     )
     {
         Stopwatch watch = Stopwatch.StartNew();
-        PeerNetwork network = dependencies.Network;
-        NodeClock clock = dependencies.Clock;
-        FaultInjector? faults = dependencies.Faults;
-        ILogger log = dependencies.Log;
-        Supervisor supervisor = dependencies.Supervisor;
         RecoveredNode recovered = NodeRecovery.Recover(
             files,
             directory,
@@ -106,9 +97,36 @@ internal sealed class RunningNode : IDisposable
             progress.Take,
             ReplayedLogCacheBytes
         );
+        LogRecovery(log, identity, recovered, watch.ElapsedMilliseconds);
+        return recovered;
+    }
+
+    /// <summary>Starts the threads of a recovered node.</summary>
+    /// <param name="recovered">The result of <see cref="Recover"/>. This method takes ownership of its log.</param>
+    /// <param name="directory">The open data directory; the caller still owns it.</param>
+    /// <param name="identity">The node's identity in a formed cluster.</param>
+    /// <param name="addressesOf">
+    /// Returns the addresses to try for a member. Called before every connection attempt.
+    /// </param>
+    /// <param name="dependencies">What the node needs from its host.</param>
+    /// <param name="onRemoved">Called, possibly repeatedly, when this node learns of its removal.</param>
+    public static RunningNode Start(
+        ServerSettings settings,
+        RecoveredNode recovered,
+        DataDirectory directory,
+        NodeIdentity identity,
+        Func<Member, IReadOnlyList<string>> addressesOf,
+        NodeDependencies dependencies,
+        Action<Removal> onRemoved
+    )
+    {
+        PeerNetwork network = dependencies.Network;
+        NodeClock clock = dependencies.Clock;
+        FaultInjector? faults = dependencies.Faults;
+        ILogger log = dependencies.Log;
+        Supervisor supervisor = dependencies.Supervisor;
         try
         {
-            LogRecovery(log, identity, recovered, watch.ElapsedMilliseconds);
             Configuration members = recovered.Start.Initial.Configuration;
             PeerIdentity self = new(
                 identity.Cluster,

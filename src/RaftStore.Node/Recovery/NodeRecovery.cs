@@ -7,7 +7,23 @@ namespace RaftStore.Node.Recovery;
 /// <param name="Start">What a <see cref="Runtime.Replica"/> needs to start.</param>
 /// <param name="Log">The open log. The code that runs the log writer must dispose of the log.</param>
 /// <param name="Found">What the log contained.</param>
-public sealed record RecoveredNode(NodeInitialState Start, WriteAheadLog Log, RecoveredLog Found);
+public sealed record RecoveredNode(NodeInitialState Start, WriteAheadLog Log, RecoveredLog Found)
+{
+    /// <summary>Finds the members as of the last entry, which need not be committed.</summary>
+    public Configuration FindMembers()
+    {
+        Configuration members = Start.Initial.Configuration;
+        foreach (EntryBatch batch in Start.Initial.Batches.Where(batch => batch.Kind == EntryKind.Configuration))
+        {
+            foreach (Entry entry in batch)
+            {
+                members = entry.DecodeConfiguration();
+            }
+        }
+
+        return members;
+    }
+}
 
 /// <summary>
 /// Reads a data directory when a node starts: loads the newest snapshot, then replays the committed entries that follow

@@ -103,9 +103,16 @@ internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
                 );
                 if (_directory.Identity is { State: BootstrapPhase.Formed } identity)
                 {
+                    // A simulated machine recovers only when its replica starts, so the log stands in for the recovery.
                     ForeignNodeFinder finder = _bootstrapper.LookForOtherClusters(
                         identity,
-                        readsLog => NodeRecovery.ReadMembers(Node.Machine.Disk, _directory, identity, readsLog),
+                        source =>
+                            NodeRecovery.ReadMembers(
+                                Node.Machine.Disk,
+                                _directory,
+                                identity,
+                                readsLog: source != MemberSource.Snapshot
+                            ),
                         SaveIdentity
                     );
                     environment.Start(Job.Startup, () => ResumeAsync(finder, identity));
