@@ -97,8 +97,8 @@ public sealed class RaftStoreServer : IAsyncDisposable
     /// <inheritdoc cref="ReplicaHost.Supervisor"/>
     internal Supervisor Supervisor => _host.Supervisor;
 
-    /// <inheritdoc cref="NodeHost.WantsToRejoin"/>
-    internal bool WantsToRejoin => _host.WantsToRejoin;
+    /// <inheritdoc cref="NodeHost.WantsToRestart"/>
+    internal bool WantsToRestart => _host.WantsToRestart;
 
     /// <summary>
     /// Binds the ports, loads the data directory and starts the node. Bootstrapping or joining a cluster continues in

@@ -140,12 +140,12 @@ internal static partial class Program
                     server.ReloadCertificates();
                 });
                 server.Stopping.Register(() =>
-                    Notify(server.WantsToRejoin ? "STATUS=Starting again" : "STOPPING=1", log)
+                    Notify(server.WantsToRestart ? "STATUS=Starting again" : "STOPPING=1", log)
                 );
                 server.Supervisor.Start(Job.ReadyNotification, () => NotifyWhenReadyAsync(server, log));
                 await using CancellationTokenRegistration stopping = stop.Token.Register(server.BeginShutdown);
                 await server.Completion;
-                shouldStart = server.WantsToRejoin;
+                shouldStart = server.WantsToRestart;
             }
         }
         catch (OperationCanceledException) when (stop.IsCancellationRequested)

@@ -50,6 +50,8 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     private readonly PeerNetwork _network;
     private readonly PeerIdentity _self;
     private readonly StartupProgress _progress;
+    private readonly IdentityChecker _identityChecker;
+    private readonly RemovalHandler _removals;
     private readonly TaskCompletionSource<Replica> _started = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly CancellationTokenSource _shutdown = new();
     private readonly CancellationTokenSource _failed = new();
@@ -68,7 +70,6 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     private Task? _stopping; // written under _gate
     private Task? _transfer; // under _gate
     private Exception? _failure;
-    private int _isRemoved; // 1 once this node knows that it was removed from the cluster
 
     /// <summary>Prepares a node; touches neither disk nor network.</summary>
     /// <param name="onFatal">
@@ -122,6 +123,8 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
             new PeerSockets(new PeerCounterCollector(), PeerCertificates) { TrustedNames = settings.TrustedPeers },
             loggers.CreateLogger("RaftStore.Peers")
         );
+        _identityChecker = new IdentityChecker(settings, _self, _network, _log);
+        _removals = new RemovalHandler(this, settings, _log);
         if (settings.InjectsFaults)
         {
             ILogger faultLog = loggers.CreateLogger("RaftStore.Faults");
@@ -243,11 +246,8 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
         }
     }
 
-    /// <summary>
-    /// True if this node is stopping because it was removed for its silence. It joins again if a new <c>NodeHost</c> is
-    /// started on the same data directory. A superseded node asks for a new start too, but only to tell its peers.
-    /// </summary>
-    public bool WantsToRejoin { get; private set; }
+    /// <inheritdoc cref="RemovalHandler.WantsToRestart"/>
+    public bool WantsToRestart => _removals.WantsToRestart;
 
     /// <summary>Counters of the peer connections, for metrics.</summary>
     public PeerCounters PeerCounters => _network.Sockets.Meter.Snapshot;
@@ -352,50 +352,9 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
         NodeLog.TransferredLeadership(_log, outcome.Result, outcome.Member);
     }
 
-    /// <summary>
-    /// Waits until a spare has this node's vote, or with <c>--leave-on-stop</c>, asks the leader to remove this node.
-    /// Neither takes longer than a few seconds, unless the disk is slow.
-    /// </summary>
-    public async Task LeaveIfWantedAsync()
-    {
-        if (
-            Running is not { Replica: var replica } running
-            || Volatile.Read(ref _isRemoved) != 0
-            || Standing == Standing.Superseded
-        )
-        {
-            return;
-        }
-
-        if (_settings.ReplacesVoters)
-        {
-            bool mayGo = await VoteHandover
-                .WaitAsync(replica, running.Transport.HasConnectionFrom, _settings.MaxElectionTimeoutMs)
-                .ConfigureAwait(false);
-            if (!mayGo && replica.Status.Configuration.IsVoter(Id))
-            {
-                NodeLog.KeepsVote(_log);
-            }
-        }
-
-        if (!_settings.LeavesOnStop)
-        {
-            return;
-        }
-
-        MemberRemoval removal = new(Id, Force: false);
-        AdminOutcome outcome = await replica
-            .ChangeMembershipAsync(removal, Clock.NowMs + _settings.MaxElectionTimeoutMs)
-            .ConfigureAwait(false);
-        if (outcome.Result == AdminResult.Done)
-        {
-            OnRemoved(new Removal("at its own request", IsEviction: false));
-        }
-        else
-        {
-            NodeLog.CannotLeave(_log, outcome.Result);
-        }
-    }
+    /// <inheritdoc cref="RemovalHandler.LeaveIfWantedAsync"/>
+    public Task LeaveIfWantedAsync() =>
+        Running is { } running ? _removals.LeaveIfWantedAsync(running) : Task.CompletedTask;
 
     /// <summary>
     /// Finishes pending work within <paramref name="limit"/>, then syncs and closes the node. Calling this method again
@@ -431,7 +390,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
         try
         {
             _directory = DataDirectory.Open(Files, _settings.DataPath, keys: LoadDataKeys());
-            NodeIdentity? identity = CheckedIdentity(_directory, initialMembers);
+            NodeIdentity? identity = _identityChecker.Check(_directory, initialMembers);
             bool isFormed = identity is { State: BootstrapPhase.Formed };
             BootstrapEnvironment environment = BootstrapEnvironment.OfSystem(
                 _network,
@@ -580,13 +539,6 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
         }
     }
 
-    /// <summary>Stops a node that has met its successor. It starts again, only to respond to probes.</summary>
-    private void OnSuperseded()
-    {
-        WantsToRejoin = !Stopping.IsCancellationRequested;
-        BeginShutdown();
-    }
-
     /// <summary>Says how this node finds its cluster, for the log.</summary>
     private string DescribeBootstrap(Configuration initialMembers)
     {
@@ -616,65 +568,6 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
         }
     }
 
-    /// <summary>The identity stored in the directory, after checking it against the settings.</summary>
-    private NodeIdentity? CheckedIdentity(DataDirectory directory, Configuration initialMembers)
-    {
-        NodeIdentity? identity = directory.Identity;
-        if (identity is null)
-        {
-            return null;
-        }
-
-        if (identity.Name != _settings.Name)
-        {
-            throw new DataDirectoryException(
-                directory.Path,
-                offsetBytes: -1,
-                $"it belongs to node {identity.Name} of cluster {identity.Cluster}, not to {_settings.Name}: use --name {identity.Name}, or "
-                    + "another directory"
-            );
-        }
-
-        // Tell the members first, because the check below throws for an older copy.
-        if (directory.IsOlderCopy)
-        {
-            ReportOlderCopy(identity);
-        }
-
-        OlderCopyGuard.Check(directory, _settings);
-        if (_settings.IsReadReplica && !identity.IsReadReplica)
-        {
-            throw new DataDirectoryException(
-                directory.Path,
-                offsetBytes: -1,
-                $"{identity.Name} did not join as a read replica, and cannot become one",
-                $"Leave out --read-replica. Or run kvctl member remove {identity.Name}, and start the node with an empty directory"
-            );
-        }
-
-        if (identity.IsReadReplica && !_settings.IsReadReplica)
-        {
-            NodeLog.StaysReadReplica(_log);
-        }
-
-        if (
-            _settings.AreInitialMembersGiven
-            && identity.State == BootstrapPhase.Formed
-            && InitialCluster.DescribeDifference(
-                identity.InitialMembers,
-                initialMembers,
-                "the data directory",
-                "--cluster"
-            )
-                is { } difference
-        )
-        {
-            NodeLog.ListDiffers(_log, difference);
-        }
-
-        return identity;
-    }
-
     /// <summary>Starts the node as a member of a formed cluster, unless it is already stopping.</summary>
     private void Run(NodeIdentity identity, BootstrapEnvironment environment)
     {
@@ -693,7 +586,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
                 identity,
                 _bootstrapper!.AddressesToTry,
                 new NodeDependencies(_network, Clock, Clients, Faults, _log, Budget, Tuning, Observer, Supervisor),
-                OnRemoved
+                _removals.OnRemoved
             );
             PeerTransport transport = running.Transport;
             ForeignNodeFinder finder = _bootstrapper.LookForOtherClusters(
@@ -712,8 +605,8 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
                 throw;
             }
 
-            finder.Evicted = OnRemoved;
-            environment.Start(Job.Discovery, () => finder.RunAsync(OnSuperseded, Stopping));
+            finder.Evicted = _removals.OnRemoved;
+            environment.Start(Job.Discovery, () => finder.RunAsync(_removals.OnSuperseded, Stopping));
 
             // The node dials as soon as it runs, so a peer can refuse it before _running is set. Fail then had no node
             // to halt, so halt it here.
@@ -726,47 +619,6 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
             _bootstrapper.Enter(transport);
             _started.SetResult(running.Replica);
         }
-    }
-
-    /// <summary>Begins the shutdown of a node that was removed from its cluster. Only the first call counts.</summary>
-    private void OnRemoved(Removal removal)
-    {
-        // A superseded node keeps its data, whatever its old cluster says.
-        if (Standing == Standing.Superseded || Interlocked.Exchange(ref _isRemoved, 1) != 0)
-        {
-            return;
-        }
-
-        if (_settings.IsReadReplica)
-        {
-            // Do not rejoin if an operator removed this read replica. The leader automatically removes only
-            // disconnected read replicas. A replica that received its own removal entry was connected, so an operator
-            // must have removed it.
-            WantsToRejoin = Replica?.Status.IsRemoved != true && !Stopping.IsCancellationRequested;
-            NodeLog.ReadReplicaRemoved(_log, removal.Source, WantsToRejoin ? "joins again" : "stops");
-        }
-        else if (!removal.IsEviction)
-        {
-            NodeLog.RemovedFromCluster(_log, removal.Source);
-        }
-        else if (_settings.ReplacesVoters)
-        {
-            WantsToRejoin = !Stopping.IsCancellationRequested;
-            NodeLog.Evicted(_log, removal.Source, DataDirectory.SetAsideName);
-        }
-        else
-        {
-            Fail(
-                new DataDirectoryException(
-                    _settings.DataPath,
-                    offsetBytes: -1,
-                    $"this node was gone for too long, and its cluster has removed it ({removal.Source})",
-                    "Start it with --discover, and it joins again. Or start it with an empty directory and --join"
-                )
-            );
-        }
-
-        BeginShutdown();
     }
 
     /// <inheritdoc/>
@@ -792,7 +644,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
             NodeLog.Fatal(_log, failure.Message, failure is StorageException ? null : failure);
             if (exception is LostEntriesException && _directory?.Identity is { } identity)
             {
-                ReportOlderCopy(identity);
+                _identityChecker.ReportOlderCopy(identity, Replica?.Status.Configuration ?? identity.InitialMembers);
             }
         }
         catch (Exception)
@@ -801,33 +653,6 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
         }
 
         _onFatal(failure);
-    }
-
-    /// <summary>
-    /// Tells the members why this node is down, so that <c>kvctl doctor</c> can say it. A refused log is not read, so
-    /// before the node runs, only the initial members and those in <c>--cluster</c> are known.
-    /// </summary>
-    private void ReportOlderCopy(NodeIdentity identity)
-    {
-        PeerIdentity self = _self with
-        {
-            Cluster = identity.Cluster,
-            Id = identity.Node,
-            Incarnation = _network.Incarnation,
-            HasOlderCopy = true,
-        };
-        Configuration known = Replica?.Status.Configuration ?? identity.InitialMembers;
-        IEnumerable<Member> configured = _settings.InitialMembers.Select(listed => new Member(
-            NodeId.None,
-            listed.Name,
-            listed.PeerAddress,
-            ""
-        ));
-        IEnumerable<Member> others = known
-            .Voters.Concat(configured)
-            .Where(member => member.Name != identity.Name)
-            .DistinctBy(member => (member.Name, member.PeerAddress));
-        ProbeClient.TellAll(self, others, _network.Limits.ConnectTimeoutMs, _network.Sockets);
     }
 
     private void Stop(TimeSpan limit)
@@ -889,10 +714,9 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
         PeerCertificates?.Dispose();
         ClientCertificates?.Dispose();
 
-        // A removed read replica, and a node that joins again, clear the directory before they unlock it.
+        // Erase the directory before it is unlocked.
         using DataDirectory? directory = _directory;
-        bool isCleared = Volatile.Read(ref _isRemoved) != 0 && (WantsToRejoin || _settings.IsReadReplica);
-        if (isCleared && directory?.Identity is not null)
+        if (_removals.ErasesDirectory && directory?.Identity is not null)
         {
             try
             {

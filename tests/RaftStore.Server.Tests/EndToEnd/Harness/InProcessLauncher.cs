@@ -79,7 +79,7 @@ internal sealed class InProcessLauncher : ILauncher
             NodeHost host = server.Services.GetRequiredService<NodeHost>();
             await using CancellationTokenRegistration stopping = run.Stopping.Register(() => End(host, run.IsKilled));
             await server.Completion.WaitAsync(CancellationToken.None);
-        } while (server.WantsToRejoin && !run.Stopping.IsCancellationRequested);
+        } while (server.WantsToRestart && !run.Stopping.IsCancellationRequested);
     }
 
     private static void End(NodeHost host, bool isKilled)

@@ -139,7 +139,7 @@ public sealed class ReadReplicaTests : IAsyncDisposable
         // The old directory learns of its removal, and is free to join again.
         RaftStoreServer removed = await StartAsync("r", disk);
         await removed.Completion.WaitAsync(Eventually.Deadline);
-        Assert.True(removed.WantsToRejoin);
+        Assert.True(removed.WantsToRestart);
         await ReadyAsync(await StartAsync("r", disk));
         Assert.Equal("4", await ReplicaIdsAsync());
 

@@ -1,0 +1,118 @@
+using RaftStore.Cluster.Settings;
+using RaftStore.Cluster.Transport;
+using RaftStore.Node;
+using RaftStore.Node.Runtime;
+using RaftStore.Storage;
+using RaftStore.Storage.Files;
+
+namespace RaftStore.Cluster.Hosting;
+
+/// <summary>
+/// Shuts down a node that leaves its cluster, was removed from it, or is superseded. It also decides whether the node
+/// starts again, and whether it keeps its data. Thread-safe.
+/// </summary>
+internal sealed class RemovalHandler(NodeHost host, ServerSettings settings, ILogger log)
+{
+    private int _isRemoved; // 1 once this node knows that it was removed from the cluster
+
+    /// <summary>
+    /// True if a new <see cref="NodeHost"/> should be started on the same data directory once this one has stopped. A
+    /// node that was removed for its silence then joins again. A superseded node only responds to its peers' probes.
+    /// </summary>
+    public bool WantsToRestart { get; private set; }
+
+    /// <summary>True for a removed read replica, and for a removed node that joins again.</summary>
+    public bool ErasesDirectory => IsRemoved && (WantsToRestart || settings.IsReadReplica);
+
+    private bool IsRemoved => Volatile.Read(ref _isRemoved) != 0;
+
+    /// <summary>
+    /// Waits until a spare has this node's vote, or with <c>--leave-on-stop</c>, asks the leader to remove this node.
+    /// Neither takes longer than a few seconds, unless the disk is slow.
+    /// </summary>
+    public async Task LeaveIfWantedAsync(RunningNode running)
+    {
+        if (IsRemoved || host.Standing == Standing.Superseded)
+        {
+            return;
+        }
+
+        Replica replica = running.Replica;
+        if (settings.ReplacesVoters)
+        {
+            bool mayGo = await VoteHandover
+                .WaitAsync(replica, running.Transport.HasConnectionFrom, settings.MaxElectionTimeoutMs)
+                .ConfigureAwait(false);
+            if (!mayGo && replica.Status.Configuration.IsVoter(host.Id))
+            {
+                NodeLog.KeepsVote(log);
+            }
+        }
+
+        if (!settings.LeavesOnStop)
+        {
+            return;
+        }
+
+        MemberRemoval removal = new(host.Id, Force: false);
+        AdminOutcome outcome = await replica
+            .ChangeMembershipAsync(removal, host.Clock.NowMs + settings.MaxElectionTimeoutMs)
+            .ConfigureAwait(false);
+        if (outcome.Result == AdminResult.Done)
+        {
+            OnRemoved(new Removal("at its own request", IsEviction: false));
+        }
+        else
+        {
+            NodeLog.CannotLeave(log, outcome.Result);
+        }
+    }
+
+    /// <summary>Begins the shutdown of a node that was removed from its cluster. Only the first call counts.</summary>
+    public void OnRemoved(Removal removal)
+    {
+        // A superseded node keeps its data, whatever its old cluster says.
+        if (host.Standing == Standing.Superseded || Interlocked.Exchange(ref _isRemoved, 1) != 0)
+        {
+            return;
+        }
+
+        if (settings.IsReadReplica)
+        {
+            // Do not rejoin if an operator removed this read replica. The leader automatically removes only
+            // disconnected read replicas. A replica that received its own removal entry was connected, so an operator
+            // must have removed it.
+            WantsToRestart = host.Replica?.Status.IsRemoved != true && !host.Stopping.IsCancellationRequested;
+            NodeLog.ReadReplicaRemoved(log, removal.Source, WantsToRestart ? "joins again" : "stops");
+        }
+        else if (!removal.IsEviction)
+        {
+            NodeLog.RemovedFromCluster(log, removal.Source);
+        }
+        else if (settings.ReplacesVoters)
+        {
+            WantsToRestart = !host.Stopping.IsCancellationRequested;
+            NodeLog.Evicted(log, removal.Source, DataDirectory.SetAsideName);
+        }
+        else
+        {
+            host.Fail(
+                new DataDirectoryException(
+                    settings.DataPath,
+                    offsetBytes: -1,
+                    $"this node was gone for too long, and its cluster has removed it ({removal.Source})",
+                    "Start it with --discover, and it joins again. Or start it with an empty directory and --join"
+                )
+            );
+        }
+
+        host.BeginShutdown();
+    }
+
+    /// <summary>Stops a node that has met its successor. It starts again, only to respond to probes.</summary>
+    public void OnSuperseded()
+    {
+        WantsToRestart = !host.Stopping.IsCancellationRequested;
+        host.BeginShutdown();
+    }
+}
