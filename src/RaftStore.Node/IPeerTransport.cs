@@ -24,6 +24,16 @@ public interface IPeerTransport
     bool Send(NodeId to, PeerChannel channel, PeerFrame frame);
 
     /// <summary>
+    /// Like <see cref="Send"/>, but the transport may keep the frame until <see cref="Flush"/>, so that the frames of a
+    /// connection share one write. Event loop only.
+    /// </summary>
+    /// <inheritdoc cref="Send" path="/returns"/>
+    bool Enqueue(NodeId to, PeerChannel channel, PeerFrame frame) => Send(to, channel, frame);
+
+    /// <summary>Sends the frames that <see cref="Enqueue"/> has kept. Never blocks. Event loop only.</summary>
+    void Flush() { }
+
+    /// <summary>
     /// Tells the transport that the configuration has changed, so that it connects to the new members. Removed members
     /// stay connected for a while, so that they can learn of their removal. Never blocks. Event loop only.
     /// </summary>

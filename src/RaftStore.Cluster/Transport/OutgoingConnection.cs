@@ -15,10 +15,10 @@ namespace RaftStore.Cluster.Transport;
 /// they set a flag, and wake the thread.
 /// </para>
 /// <para>
-/// If nothing is queued, the caller's thread sends a short frame directly. Any bytes that the kernel does not accept at
-/// once are queued. A direct send saves a thread wake-up. All other frames are queued, and the channel's thread sends
-/// them in batches. On two cores, a 300-byte round trip over loopback takes 18–23 µs of CPU time with direct sends.
-/// Queuing every frame raises the CPU time to 38–43 µs.
+/// If the channel's thread is idle and the queue is short, the caller's thread sends it directly, which saves a thread
+/// wake-up. The channel's thread sends longer queues in batches, and any bytes that the kernel does not accept at once.
+/// On two cores, a 300-byte round trip over loopback takes 18–23 µs of CPU time with direct sends.
+/// Leaving every frame to the thread raises the CPU time to 38–43 µs.
 /// </para>
 /// </remarks>
 /// <param name="peer">The member to reach.</param>
@@ -92,6 +92,19 @@ internal sealed class OutgoingConnection(
     /// <returns>False if the frame was dropped.</returns>
     public bool Send(PeerFrame frame)
     {
+        if (!Enqueue(frame))
+        {
+            return false;
+        }
+
+        Flush();
+        return true;
+    }
+
+    /// <summary>Queues a frame, which may stay in the queue until <see cref="Flush"/>. Never blocks.</summary>
+    /// <returns>False if the frame was dropped.</returns>
+    public bool Enqueue(PeerFrame frame)
+    {
         lock (_gate)
         {
             if (_socket is null || _isBroken || !_queue.TryAdd(frame))
@@ -100,9 +113,22 @@ internal sealed class OutgoingConnection(
                 return false;
             }
 
-            bool isOnlyFrame = _queue.Count == 1;
-            bool sendsDirectly = isOnlyFrame && !_isThreadSending && frame.LengthBytes <= _limits.MaxDirectBytes;
-            if (sendsDirectly)
+            return true;
+        }
+    }
+
+    /// <summary>Sends the queued frames, or has the channel's thread send them. Never blocks.</summary>
+    public void Flush()
+    {
+        lock (_gate)
+        {
+            // If the channel's thread is sending already, it goes on until the queue is empty.
+            if (_socket is null || _isBroken || _isThreadSending || _queue.Count == 0)
+            {
+                return;
+            }
+
+            if (_queue.Bytes <= _limits.MaxDirectBytes)
             {
                 _queue.Gather(_directPieces);
                 int sent = _socket.TrySend(_directPieces, out bool broke);
@@ -110,21 +136,15 @@ internal sealed class OutgoingConnection(
                 _queue.Advance(sent);
                 if (_queue.Count == 0 && !_isBroken)
                 {
-                    return true;
+                    return;
                 }
             }
 
-            // The rest is up to the channel's thread. If that is sending already, it goes on until the queue is empty.
-            if (_isThreadSending)
-            {
-                return true;
-            }
-
+            // The rest is up to the channel's thread.
             _isThreadSending = true;
         }
 
         _wake.Set();
-        return true;
     }
 
     /// <summary>

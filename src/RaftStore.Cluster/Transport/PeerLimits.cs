@@ -21,8 +21,8 @@ internal sealed record PeerLimits
     public const int MaxHandshakes = 32;
 
     /// <summary>
-    /// The size limit for frames that bypass an empty send queue and are sent on the caller's thread. Copying a frame
-    /// of this size into the kernel costs less than waking another thread (10–25 µs).
+    /// The size limit for a send queue that the caller's thread sends itself. Copying this many bytes into the kernel
+    /// costs less than waking another thread (10–25 µs).
     /// </summary>
     public int MaxDirectBytes { get; init; } = 64 << 10;
 

@@ -29,6 +29,10 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
     private const int MaxNonMembers = 16;
 
     private readonly Lock _gate = new();
+
+    /// <summary>The connections that wait for <see cref="Flush"/>, possibly several times each. Event loop only.</summary>
+    private readonly List<OutgoingConnection> _unflushed = [];
+
     private readonly Func<Configuration> _members;
     private readonly PeerLimits _limits;
     private readonly PeerSockets _sockets;
@@ -166,6 +170,31 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
 
         _meter.CountFramesDropped(1);
         return false;
+    }
+
+    /// <inheritdoc/>
+    public bool Enqueue(NodeId to, PeerChannel channel, PeerFrame frame)
+    {
+        if (!Links.TryGetValue(to, out PeerLink? link))
+        {
+            _meter.CountFramesDropped(1);
+            return false;
+        }
+
+        OutgoingConnection connection = link.Outgoing[(int)channel];
+        _unflushed.Add(connection);
+        return connection.Enqueue(frame);
+    }
+
+    /// <inheritdoc/>
+    public void Flush()
+    {
+        foreach (OutgoingConnection connection in _unflushed)
+        {
+            connection.Flush();
+        }
+
+        _unflushed.Clear();
     }
 
     /// <inheritdoc/>

@@ -161,7 +161,7 @@ internal sealed class LoopContext
     /// <summary>Releases input queue capacity and resumes the callers whose requests have completed.</summary>
     public void EndIteration()
     {
-        Outbox.Flush();
+        Outbox.EndIteration();
         if (_releasedWaiters > 0 || _releasedBytes > 0)
         {
             Inputs.Release(_releasedWaiters, _releasedBytes);

@@ -20,8 +20,8 @@ internal sealed class Outbox(
     public bool WithholdsPromises { get; set; }
 
     /// <summary>
-    /// Holds a heartbeat that only announces a commit until <see cref="Flush"/>, because a forward response may make it
-    /// redundant.
+    /// Holds a heartbeat that only announces a commit until <see cref="EndIteration"/>, because a forward response may
+    /// make it redundant.
     /// </summary>
     public void Defer(Heartbeat announcement) => _announcements.Add(announcement);
 
@@ -31,8 +31,11 @@ internal sealed class Outbox(
     public void CommitSent(NodeId to, long commitIndex) =>
         _announcements.RemoveAll(held => held.To == to && held.CommitAtEcho <= commitIndex);
 
-    /// <summary>Sends the deferred announcements.</summary>
-    public void Flush()
+    /// <summary>Writes the control frames that were sent since the last call, with one write for each peer.</summary>
+    public void Flush() => transport.Flush();
+
+    /// <summary>Sends the deferred announcements, and flushes.</summary>
+    public void EndIteration()
     {
         foreach (Heartbeat announcement in _announcements)
         {
@@ -40,6 +43,7 @@ internal sealed class Outbox(
         }
 
         _announcements.Clear();
+        Flush();
     }
 
     /// <summary>Sends a message.</summary>
@@ -55,11 +59,14 @@ internal sealed class Outbox(
         return Send(message.To, channel, frame);
     }
 
-    /// <summary>Sends a frame.</summary>
+    /// <summary>Sends a frame. A frame on the control channel leaves with the next <see cref="Flush"/>.</summary>
     /// <returns>False if the frame was dropped. A result of true does not guarantee delivery.</returns>
     public bool Send(NodeId to, PeerChannel channel, PeerFrame frame)
     {
-        if (transport.Send(to, channel, frame))
+        // Entries leave at once, so that the peers' disks start no later than this node's.
+        bool isAccepted =
+            channel == PeerChannel.Control ? transport.Enqueue(to, channel, frame) : transport.Send(to, channel, frame);
+        if (isAccepted)
         {
             counters.FramesSent++;
             return true;

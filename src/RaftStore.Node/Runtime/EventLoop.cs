@@ -114,6 +114,9 @@ internal sealed class EventLoop
         bool wasReadIndexPending = _components.Reads.IsReadIndexPending;
         worked |= _components.Ready.Process();
         _mustSubmitAgain = wasReadIndexPending && !_components.Reads.IsReadIndexPending;
+
+        // No frame may wait while entries are applied.
+        _context.Outbox.Flush();
         if (_components.Applier.Apply())
         {
             _mustSubmitAgain = true;

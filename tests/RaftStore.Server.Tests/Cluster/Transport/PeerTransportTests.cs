@@ -54,6 +54,27 @@ public sealed class PeerTransportTests
         }
     }
 
+    [Fact]
+    public void Frames_EnqueuedAndFlushed_ArriveInOrder()
+    {
+        PeerNodeHarness[] nodes = PeerNodeHarness.StartConnected(2);
+        try
+        {
+            Assert.True(nodes[0].Transport.Enqueue(Two, PeerChannel.Control, TestFrames.Whole(100, 1)));
+            Assert.True(nodes[0].Transport.Send(Two, PeerChannel.Control, TestFrames.Whole(100, 2)));
+            Assert.True(nodes[0].Transport.Enqueue(Two, PeerChannel.Control, TestFrames.Whole(100, 3)));
+            Assert.True(nodes[0].Transport.Enqueue(Two, PeerChannel.Control, TestFrames.Whole(100, 4)));
+            nodes[0].Transport.Flush();
+
+            Eventually.True(() => nodes[1].Received.Count == 4, "all frames arrive");
+            Assert.Equal([1, 2, 3, 4], nodes[1].Received.Select(received => TestFrames.MarkOf(received.Frame)));
+        }
+        finally
+        {
+            Stop(nodes);
+        }
+    }
+
     // Defect: its connections were closed half a minute later, although it was a member again.
     [Fact]
     public void Member_WhoseRemovalIsOverwritten_StaysConnected()
