@@ -1,10 +1,11 @@
+using System.Runtime.ExceptionServices;
 using RaftStore.Client;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Migration;
 
-/// <summary>Writes the changes of an import or of a revert from a backup, one transaction at a time.</summary>
+/// <summary>Writes the changes of an import or of a revert from a backup.</summary>
 internal static class BatchWriter
 {
     /// <summary>
@@ -24,14 +25,20 @@ internal static class BatchWriter
     {
         ProgressTimer timer = new();
         long total = plan.Puts + plan.Deletes;
-        long done = 0;
-        long? revision = null;
+        BatchPipeline pipeline = new(batch => CommitAsync(session, batch, plan.MustBeUnchanged, cancellationToken));
         try
         {
             foreach (List<ImportChange> batch in plan.Batches)
             {
-                revision = await CommitAsync(session, batch, plan.MustBeUnchanged, cancellationToken);
-                if (revision is null)
+                // The first transaction goes alone, because an undo returns to the revision before it. So does one with
+                // conditions: nothing may follow if they fail, and a delete must not overtake a put.
+                bool isFirst = pipeline.Revision is null;
+                bool hasConditions = plan.MustBeUnchanged || batch.Exists(change => change.Value is null);
+                if (!isFirst && !hasConditions)
+                {
+                    await pipeline.SendAsync(batch);
+                }
+                else if (!await pipeline.CommitAloneAsync(batch))
                 {
                     session.Note(
                         $"stopped after {Progress()}, because one of the keys has just changed. Run the same command again"
@@ -40,39 +47,42 @@ internal static class BatchWriter
                 }
 
                 // Say how to undo the run right after its first batch, because it may stop at any later one.
-                if (done == 0 && !plan.IsAtomic)
+                if (isFirst && !plan.IsAtomic)
                 {
                     string scope = prefix.IsEmpty
                         ? "every other later change in the whole store"
                         : "the prefix's later changes";
-                    string revert = $"kvctl revert {TextFormat.ShellWord(prefix.ToString())} --to {revision - 1}";
+                    string revert =
+                        $"kvctl revert {TextFormat.ShellWord(prefix.ToString())} --to {pipeline.Revision - 1}";
                     session.Note(
                         $"to undo it and {scope}: {revert} (with --from-backup, if the history has no room for the old values)"
                     );
                 }
 
-                done += batch.Count;
-                if (done < total && timer.TryPass())
+                if (pipeline.Done < total && timer.TryPass())
                 {
                     session.Note($"applied {Progress()} so far");
                 }
             }
+
+            await pipeline.DrainAsync();
         }
         catch (Exception e)
             when (!plan.IsAtomic && e is RaftStoreException or OperationCanceledException or UsageException)
         {
-            string advice = e is RaftStoreException { IsTransient: false } or UsageException
+            Exception failure = await pipeline.StopAsync(e);
+            string advice = failure is RaftStoreException { IsTransient: false } or UsageException
                 ? "correct it, and then run"
                 : "run";
             session.Note(
                 $"stopped after {Progress()}, for the following reason; {advice} the same command again for the rest"
             );
-            throw;
+            ExceptionDispatchInfo.Throw(failure);
         }
 
-        return (true, revision);
+        return (true, pipeline.Revision);
 
-        string Progress() => $"{done} of {TextFormat.Count(total, "change")}";
+        string Progress() => $"{pipeline.Done} of {TextFormat.Count(total, "change")}";
     }
 
     /// <summary>Applies changes that fit into one transaction. A key that has a lease is never deleted.</summary>

@@ -201,6 +201,22 @@ public sealed class FileImportTests(ImportStore store) : IClassFixture<ImportSto
     }
 
     [Fact]
+    public async Task Import_KeysRepeatedAcrossManyTransactions_GetTheirLastValues()
+    {
+        const int keys = 300;
+        IEnumerable<string> lines = Enumerable
+            .Range(0, 10 * keys)
+            .Select(line => $$"""{"key":"{{_prefix}}{{line % keys}}","value":"{{line / keys}}","encoding":"utf8"}""");
+        await store.Client.PutAsync(_prefix + "0", "old");
+
+        (await store.ImportAsync(string.Join('\n', lines), "ndjson")).AssertOk();
+
+        string[] stored = await store.ListAsync(_prefix);
+        Assert.Equal(keys, stored.Length);
+        Assert.All(stored, entry => Assert.EndsWith("=9", entry));
+    }
+
+    [Fact]
     public async Task Import_ConsulExport_KeepsEveryKeyAndWarnsOfFlags()
     {
         Shell.Ran ran = await store.ImportAsync(
