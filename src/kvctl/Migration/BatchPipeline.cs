@@ -10,7 +10,7 @@ namespace RaftStore.Kvctl.Migration;
 internal sealed class BatchPipeline(Func<List<ImportChange>, Task<long?>> commit)
 {
     /// <summary>
-    /// The most transactions in flight. Each takes a connection, and more than this were no faster.
+    /// The most transactions in flight. Each takes a connection, and a few are enough to hide the wait for a sync.
     /// </summary>
     public const int MaxInFlight = 8;
 
