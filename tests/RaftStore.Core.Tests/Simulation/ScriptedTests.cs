@@ -117,12 +117,19 @@ public sealed class ScriptedTests
         );
         SimulatedWorld world = Start(new FaultProfile { Services = services });
         SimulatedMachine follower = world.Machines.First(machine => machine != world.Leader);
-        follower.Kill("killed");
-        follower.Start();
-        Assert.NotNull(follower.Host!.Permissions.CheckCaughtUp());
 
-        _ = follower.Replica!.ConfirmReadAsync(follower.NowMs + MaxWaitMs).AsTask();
-        Assert.True(world.Within(MaxWaitMs, () => follower.Replica.Counters.ConfirmedReads > 0));
+        // A heartbeat may make the node fresh before its read is confirmed. Then it has to start again.
+        int startsLeft = 20;
+        do
+        {
+            follower.Kill("killed");
+            follower.Start();
+            startsLeft--;
+            Assert.NotNull(follower.Host!.Permissions.CheckCaughtUp());
+
+            _ = follower.Replica!.ConfirmReadAsync(follower.NowMs + MaxWaitMs).AsTask();
+            Assert.True(world.Within(MaxWaitMs, () => follower.Replica.Counters.ConfirmedReads > 0));
+        } while (follower.Replica.Status.FreshAsOfMs >= 0 && startsLeft > 0);
 
         Assert.Equal(-1, follower.Replica.Status.FreshAsOfMs);
         Assert.Null(follower.Host.Permissions.CheckCaughtUp());

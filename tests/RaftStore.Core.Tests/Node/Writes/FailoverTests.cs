@@ -7,15 +7,11 @@ namespace RaftStore.Node.Tests.Writes;
 /// <summary>What happens to requests when their leader dies.</summary>
 public sealed class FailoverTests
 {
-    // Defect: on a loop that sleeps, a retried write waited for the next tick.
-    [Theory]
-    [InlineData(0)]
-    [InlineData(250)]
-    public void Requests_LeaderDiesBeforeItSeesThem_SucceedWithoutAnyTimePassing(int maxSleepMs)
+    [Fact]
+    public void Requests_LeaderDiesBeforeItSeesThem_SucceedWithoutAnyTimePassing()
     {
         ReplicaCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
-        cluster.Nodes.ForEach(node => node.MaxSleepMs = maxSleepMs);
         TestNode[] followers = [.. cluster.Followers];
         leader.IsPaused = true;
         ValueTask<ProposalOutcome>[] writes =
@@ -34,6 +30,24 @@ public sealed class FailoverTests
         Assert.All(followers, node =>
             Assert.Equal((1L, 1L), (node.Status.LeaderFailures, node.Replica.Counters.ForwardedWritesRetried))
         );
+    }
+
+    // Defect: the retry waited for the next tick, unless other input woke the loop.
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    public void Write_LeaderDiesWhileTheLoopsSleep_IsRetriedWithoutAnyTimePassing(int follower)
+    {
+        ReplicaCluster cluster = new(3);
+        TestNode leader = cluster.RunUntilLeader();
+        TestNode origin = cluster.Followers[follower];
+        cluster.Nodes.ForEach(node => node.MaxSleepMs = 250);
+        leader.IsPaused = true;
+        ValueTask<ProposalOutcome> write = Settled(cluster, cluster.Write(origin, "a", "1"));
+
+        Kill(cluster, leader);
+
+        Assert.Equal((WriteCertainty.Applied, 1L), CertaintyAndVersion(ReplicaCluster.Result(write)));
     }
 
     [Theory]
