@@ -16,7 +16,9 @@ internal enum MemberSource
     /// <summary>The whole log, without loading the store or changing any file.</summary>
     Log,
 
-    /// <summary>The node's recovery, which reads the whole log anyway. The node keeps the result for its start.</summary>
+    /// <summary>
+    /// The node's recovery, which reads the whole log anyway. The node keeps the result for its start.
+    /// </summary>
     Recovery,
 }
 

@@ -69,7 +69,9 @@ internal sealed class RunningNode : IDisposable
     /// <summary>The connections to the node's peers.</summary>
     public PeerTransport Transport { get; }
 
-    /// <summary>Loads the snapshot and replays the log. Nobody can reach the result until <see cref="Start"/>.</summary>
+    /// <summary>
+    /// Loads the snapshot and replays the log. Nobody can reach the result until <see cref="Start"/>.
+    /// </summary>
     /// <param name="directory">The open data directory; the caller still owns it.</param>
     /// <param name="identity">The node's identity in a formed cluster.</param>
     /// <param name="progress">Receives the progress of recovery.</param>

@@ -30,7 +30,9 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
 
     private readonly Lock _gate = new();
 
-    /// <summary>The connections that wait for <see cref="Flush"/>, possibly several times each. Event loop only.</summary>
+    /// <summary>
+    /// The connections that wait for <see cref="Flush"/>, possibly several times each. Event loop only.
+    /// </summary>
     private readonly List<OutgoingConnection> _unflushed = [];
 
     private readonly Func<Configuration> _members;

@@ -43,7 +43,9 @@ internal sealed class BatchPipeline(Func<List<ImportChange>, Task<long?>> commit
         return true;
     }
 
-    /// <summary>Sends puts that have no conditions, as soon as there is room. It does not wait for the result.</summary>
+    /// <summary>
+    /// Sends puts that have no conditions, as soon as there is room. It does not wait for the result.
+    /// </summary>
     /// <remarks>If an earlier transaction has failed, this method throws its error, and sends nothing.</remarks>
     public async Task SendAsync(List<ImportChange> batch)
     {
@@ -61,7 +63,9 @@ internal sealed class BatchPipeline(Func<List<ImportChange>, Task<long?>> commit
         }
     }
 
-    /// <summary>Waits until all transactions are confirmed, or throws the error of the oldest that has failed.</summary>
+    /// <summary>
+    /// Waits until all transactions are confirmed, or throws the error of the oldest that has failed.
+    /// </summary>
     public async Task DrainAsync()
     {
         while (_inFlight.Count > 0)
@@ -70,7 +74,9 @@ internal sealed class BatchPipeline(Func<List<ImportChange>, Task<long?>> commit
         }
     }
 
-    /// <summary>After an error, waits for the transactions that are still in flight, and counts the confirmed ones.</summary>
+    /// <summary>
+    /// After an error, waits for the transactions that are still in flight, and counts the confirmed ones.
+    /// </summary>
     /// <returns>
     /// The error to report. That is <paramref name="failure"/>, unless it would hide that a transaction's outcome is
     /// unknown.
