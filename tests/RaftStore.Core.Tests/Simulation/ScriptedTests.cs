@@ -115,24 +115,26 @@ public sealed class ScriptedTests
             Logins: 0,
             CompactEveryMs: 0
         );
-        SimulatedWorld world = Start(new FaultProfile { Services = services });
-        SimulatedMachine follower = world.Machines.First(machine => machine != world.Leader);
 
-        // A heartbeat may make the node fresh before its read is confirmed. Then it has to start again.
-        int startsLeft = 20;
-        do
+        // With many seeds, a heartbeat makes the node fresh before its read is confirmed. Those show nothing.
+        for (ulong seed = 1; seed <= 100; seed++)
         {
+            SimulatedWorld world = Start(new FaultProfile { Services = services }, seed);
+            SimulatedMachine follower = world.Machines.First(machine => machine != world.Leader);
             follower.Kill("killed");
             follower.Start();
-            startsLeft--;
             Assert.NotNull(follower.Host!.Permissions.CheckCaughtUp());
 
             _ = follower.Replica!.ConfirmReadAsync(follower.NowMs + MaxWaitMs).AsTask();
             Assert.True(world.Within(MaxWaitMs, () => follower.Replica.Counters.ConfirmedReads > 0));
-        } while (follower.Replica.Status.FreshAsOfMs >= 0 && startsLeft > 0);
+            if (follower.Replica.Status.FreshAsOfMs < 0)
+            {
+                Assert.Null(follower.Host.Permissions.CheckCaughtUp());
+                return;
+            }
+        }
 
-        Assert.Equal(-1, follower.Replica.Status.FreshAsOfMs);
-        Assert.Null(follower.Host.Permissions.CheckCaughtUp());
+        Assert.Fail("With every seed, the node was fresh before its read was confirmed.");
     }
 
     // Defect: a watch's periodic notification followed a newer one for the whole stream, so the client's revision went
