@@ -12,6 +12,15 @@ internal static class Hash128
 {
     internal static UInt128 Of(ReadOnlySpan<byte> bytes) => XxHash128.HashToUInt128(bytes);
 
+    /// <summary>Hashes two hashes, in this order.</summary>
+    internal static UInt128 Combine(UInt128 first, UInt128 second) =>
+        Of([
+            (ulong)(first >> 64),
+            (ulong)(first & ulong.MaxValue),
+            (ulong)(second >> 64),
+            (ulong)(second & ulong.MaxValue),
+        ]);
+
     internal static UInt128 Of(ReadOnlySpan<ulong> numbers)
     {
         if (BitConverter.IsLittleEndian)

@@ -17,6 +17,12 @@ public sealed record KvLimits
     /// <summary>The bytes charged to the quota for each tombstone.</summary>
     public const int TombstoneBytes = 48;
 
+    /// <summary>
+    /// However well a value compresses, its length divided by this is charged to the quota. That bounds the size of a
+    /// backup, and the work of everything else that reads all values.
+    /// </summary>
+    public const int MaxCompressionRatio = 4;
+
     /// <summary>The value of a limit that is not set.</summary>
     public const long None = 1L << 60;
 

@@ -111,6 +111,9 @@ public enum KvStatus : byte
 
     /// <summary>The lease would have more keys than one request may delete; nothing changed.</summary>
     LeaseFull = 26,
+
+    /// <summary>A compressed value in the command does not decode; nothing changed.</summary>
+    DamagedValue = 27,
 }
 
 /// <summary>A lease that was granted or renewed.</summary>
@@ -333,11 +336,11 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
     {
         result = default;
 
-        // Overflow is the highest status, and QuotaPayload the highest kind of payload.
+        // DamagedValue is the highest status, and QuotaPayload the highest kind of payload.
         if (
             source.Length < HeaderBytes
             || source[0] != Format
-            || source[1] > (byte)KvStatus.LeaseFull
+            || source[1] > (byte)KvStatus.DamagedValue
             || source[2] > QuotaPayload
             || source[3] > (LeaseFlag | CostFlag)
         )

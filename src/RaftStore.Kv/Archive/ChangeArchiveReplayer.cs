@@ -381,7 +381,10 @@ public sealed class ChangeArchiveReplayer
         }
         else
         {
-            _state.Put(was, change.Key.Span, change.Value.Span, change.Lease is { } lease ? Grant(lease) : 0);
+            byte[] buffer = StoredValue.RentBuffer(change.Value.Length);
+            StoredValue value = StoredValue.Compress(change.Value.Span, buffer);
+            _state.Put(was, change.Key.Span, value, change.Lease is { } lease ? Grant(lease) : 0);
+            ArrayPool<byte>.Shared.Return(buffer);
         }
 
         RemoveIfUnused(live.Lease);

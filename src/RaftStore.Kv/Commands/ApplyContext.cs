@@ -1,4 +1,5 @@
 using System.Collections;
+using System.Numerics;
 using RaftStore.Kv.Auth;
 using RaftStore.Kv.Locks;
 using RaftStore.Kv.Mvcc;
@@ -12,12 +13,16 @@ namespace RaftStore.Kv.Commands;
 internal sealed class ApplyContext(KvState state)
 {
     /// <summary>
-    /// The largest buffer that <see cref="Keep"/> reuses, so that one large transaction does not hold memory for good.
+    /// The largest buffer that <see cref="Keep"/> reuses. It fits a transaction of the default size limit, and a larger
+    /// one does not hold memory for good.
     /// </summary>
-    private const int MaxReusedBytes = 64 << 10;
+    private const int MaxReusedBytes = 2 << 20;
 
     /// <summary>The deferred work, the innermost on top; see <see cref="ContinueWith"/>.</summary>
     private readonly Stack<IEnumerator> _rest = new();
+
+    /// <summary>The hashes from <see cref="TryDecode"/>, in the order of the puts.</summary>
+    private readonly Queue<UInt128> _contentHashes = new();
 
     /// <summary>The buffer that <see cref="Keep"/> reuses.</summary>
     private byte[] _kept = [];
@@ -68,6 +73,7 @@ internal sealed class ApplyContext(KvState state)
         state.BeginEntry(index, clusterTimeMs);
         IsOpen = true;
         HasCheckedQuota = false;
+        _contentHashes.Clear();
         Inline = ResultSizeBudget.Default;
         Meter.Reset(state.Limits.MaxRequestCost);
 
@@ -135,8 +141,32 @@ internal sealed class ApplyContext(KvState state)
     }
 
     /// <summary>
+    /// Checks that the value of a put decodes, before the entry changes anything. Its hash is kept for
+    /// <see cref="TakeHash"/>, so that a block is decoded only once.
+    /// </summary>
+    internal bool TryDecode(ReadOnlySpan<byte> key, StoredValue value)
+    {
+        if (!value.IsCompressed)
+        {
+            return true;
+        }
+
+        state.DecodedBytes += value.Length;
+        if (value.HashWithKey(key) is not { } hash)
+        {
+            return false;
+        }
+
+        _contentHashes.Enqueue(hash);
+        return true;
+    }
+
+    /// <summary>The hash of the next put's key and value; null if the value is not compressed.</summary>
+    internal UInt128? TakeHash(StoredValue value) => value.IsCompressed ? _contentHashes.Dequeue() : null;
+
+    /// <summary>
     /// Copies a command for work that outlasts its span. The copy is valid until the next call, so no result may refer
-    /// to it.
+    /// to it. The command may itself be the previous copy.
     /// </summary>
     internal ReadOnlyMemory<byte> Keep(ReadOnlySpan<byte> command)
     {
@@ -147,7 +177,7 @@ internal sealed class ApplyContext(KvState state)
 
         if (_kept.Length < command.Length)
         {
-            _kept = new byte[command.Length];
+            _kept = new byte[BitOperations.RoundUpToPowerOf2((uint)command.Length)];
         }
 
         command.CopyTo(_kept);

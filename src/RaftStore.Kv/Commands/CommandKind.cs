@@ -18,6 +18,12 @@ internal abstract class CommandKind
     /// <inheritdoc cref="ICommand{TSelf}.MayBeExpensive"/>
     internal abstract bool MayBeExpensive(ReadOnlySpan<byte> bytes);
 
+    /// <inheritdoc cref="ICommand{TSelf}.UncompressedLength"/>
+    internal abstract long UncompressedLength(ReadOnlySpan<byte> bytes);
+
+    /// <inheritdoc cref="ICommand{TSelf}.Digest"/>
+    internal abstract UInt128 Digest(ReadOnlySpan<byte> bytes);
+
     /// <inheritdoc cref="ICommand{TSelf}.IsOperation"/>
     internal abstract bool IsOperation { get; }
 
@@ -52,6 +58,10 @@ internal sealed class CommandKind<TCommand> : CommandKind
     internal override bool MayGrow(ReadOnlySpan<byte> bytes) => TCommand.MayGrow(bytes);
 
     internal override bool MayBeExpensive(ReadOnlySpan<byte> bytes) => TCommand.MayBeExpensive(bytes);
+
+    internal override long UncompressedLength(ReadOnlySpan<byte> bytes) => TCommand.UncompressedLength(bytes);
+
+    internal override UInt128 Digest(ReadOnlySpan<byte> bytes) => TCommand.Digest(bytes);
 
     internal override bool IsOperation => TCommand.IsOperation;
 

@@ -44,8 +44,8 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
 
     internal ReadOnlySpan<byte> Inner { get; private init; }
 
-    /// <summary>The fence and the command, which a retry must repeat exactly.</summary>
-    private ReadOnlySpan<byte> Request { get; init; }
+    /// <summary>The encoded fence; empty if there is none. A retry must repeat the fence and the command.</summary>
+    private ReadOnlySpan<byte> Fence { get; init; }
 
     /// <summary>
     /// Puts the header in front of an encoded command. If there is nothing to put into it, returns the command itself.
@@ -121,6 +121,13 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
         TryRead(bytes, out GuardedCommand command) && KvCommand.MayBeExpensive(command.Inner);
 
     /// <inheritdoc/>
+    public static long UncompressedLength(ReadOnlySpan<byte> bytes)
+    {
+        _ = TryRead(bytes, out GuardedCommand command);
+        return bytes.Length - command.Inner.Length + KvCommand.UncompressedLength(command.Inner);
+    }
+
+    /// <inheritdoc/>
     public static string? Read(ReadOnlySpan<byte> bytes, out GuardedCommand command)
     {
         if (!TryRead(bytes, out command))
@@ -159,9 +166,10 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
 
         // A lambda cannot capture the members of a ref struct.
         WriteGuard guard = Guard;
-        byte[] inner = Inner.ToArray();
-        return Idempotency.ApplyOnce(entry, Guard.OnceKey, Guard.Acknowledged, Hash128.Of(Request), () =>
-            ApplyFenced(entry, guard, inner)
+        ReadOnlyMemory<byte> inner = entry.Keep(Inner);
+        UInt128 request = Hash128.Combine(Hash128.Of(Fence), KvCommand.Digest(Inner));
+        return Idempotency.ApplyOnce(entry, Guard.OnceKey, Guard.Acknowledged, request, () =>
+            ApplyFenced(entry, guard, inner.Span)
         );
     }
 
@@ -227,7 +235,7 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
             return false;
         }
 
-        ReadOnlySpan<byte> request = rest;
+        ReadOnlySpan<byte> fenceAndCommand = rest;
         long token = 0;
         string? name = null;
         if (
@@ -243,7 +251,7 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
         {
             Credential = credential,
             Guard = guard,
-            Request = request,
+            Fence = fenceAndCommand[..^rest.Length],
             Inner = rest,
         };
         return true;

@@ -28,6 +28,15 @@ internal interface ICommand<TSelf>
     /// </summary>
     static virtual bool MayBeExpensive(ReadOnlySpan<byte> bytes) => false;
 
+    /// <summary>The length that a valid command would have if no value in it were compressed, in bytes.</summary>
+    static virtual long UncompressedLength(ReadOnlySpan<byte> bytes) => bytes.Length;
+
+    /// <summary>
+    /// A hash of a valid command that does not depend on how its values are compressed. A retry may arrive through a
+    /// node of another build.
+    /// </summary>
+    static virtual UInt128 Digest(ReadOnlySpan<byte> bytes) => Hash128.Of(bytes);
+
     /// <summary>True if the command can be an operation of a transaction.</summary>
     static virtual bool IsOperation => false;
 

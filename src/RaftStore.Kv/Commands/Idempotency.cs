@@ -145,8 +145,8 @@ public static class Idempotency
     }
 
     /// <summary>
-    /// True for errors of limits and permissions. They are not stored in the idempotency table, so the client can retry
-    /// with the same key once the cause is fixed.
+    /// True for errors of limits and permissions, and for a damaged value. They are not stored in the idempotency
+    /// table, so the client can retry with the same key once the cause is fixed.
     /// </summary>
     private static bool MayPassLater(KvStatus status) =>
         status
@@ -154,6 +154,7 @@ public static class Idempotency
                 or KvStatus.PrefixQuotaReached
                 or KvStatus.TooManyLeases
                 or KvStatus.LeaseFull
+                or KvStatus.DamagedValue
                 or KvStatus.TooCostly
                 or KvStatus.Forbidden
                 or KvStatus.Unauthenticated;

@@ -81,6 +81,16 @@ public static class KvCommand
     public static bool MayBeExpensive(ReadOnlySpan<byte> command) =>
         CommandRegistry.Find(command)?.MayBeExpensive(command) == true;
 
+    /// <summary>
+    /// The length that a command would have if no value in it were compressed, in bytes. Limits count this length,
+    /// because the work depends on it. The command must have passed <see cref="Check"/>.
+    /// </summary>
+    public static long UncompressedLength(ReadOnlySpan<byte> command) =>
+        CommandRegistry.Find(command)!.UncompressedLength(command);
+
+    /// <inheritdoc cref="ICommand{TSelf}.Digest"/>
+    internal static UInt128 Digest(ReadOnlySpan<byte> command) => CommandRegistry.Find(command)!.Digest(command);
+
     private static string Printable(ReadOnlySpan<byte> key) =>
         string.Concat(
             key[..Math.Min(key.Length, MaxDescribedKeyBytes)]

@@ -9,13 +9,13 @@ namespace RaftStore.Kv.Commands;
 /// <remarks>
 /// <code>
 ///  0  kind 1, format 1, flags (bit 0: the previous item is wanted in the result, 1 and 2: the lease, see
-///     <see cref="LeaseBindingKind"/>, 3: keep the value), condition
+///     <see cref="LeaseBindingKind"/>, 3: keep the value, 4: the value is compressed), condition
 ///  4  u32  bytes of the key, at least 1
 ///  8  i64  the condition's revision; 0 unless the condition is "mod revision is"
-/// 16  u32  bytes of the value
+/// 16  u32  bytes of the value as it is stored
 /// 20  i64  the lease's id, or the time to live of a new one in milliseconds; only if the key has a lease
 ///     the key
-///     the value
+///     the value, or its block; see <see cref="StoredValue"/>
 /// </code>
 /// </remarks>
 public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
@@ -30,6 +30,8 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
     private const byte LeaseFlags = 3 << LeaseShift;
 
     private const byte KeepsValueFlag = 8;
+
+    private const byte CompressedFlag = 16;
 
     /// <summary>Creates a put.</summary>
     /// <param name="key">The key.</param>
@@ -46,7 +48,7 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
     )
     {
         Key = key;
-        Value = value;
+        Value = new StoredValue(value);
         Condition = condition;
         WantsPrevious = wantsPrevious;
         Lease = lease;
@@ -64,9 +66,8 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
     /// <inheritdoc/>
     public int ValueBytes => Value.Length;
 
-    /// <summary>The number of bytes that the put adds to the store.</summary>
-    internal int StoredBytes(KeyLookupResult was) =>
-        Key.Length + ValueFor(was).Length + (Lease.IsNew ? LeasesView.StoredBytesEach : 0);
+    /// <summary>The number of bytes that the put writes, with its value uncompressed.</summary>
+    internal int StoredBytes(KeyLookupResult was) => Key.Length + ValueFor(was).Length + NewLeaseBytes;
 
     /// <summary>
     /// The approximate increase in <see cref="KvState.LiveBytes"/>. A key counts twice if it has a lease, because the
@@ -74,8 +75,8 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
     /// </summary>
     internal int GrowthBytes(KeyLookupResult was)
     {
-        int bytes = StoredBytes(was);
-        bytes += was.Live is { } live ? -live.StoredBytes : KvLimits.VersionOverheadBytes;
+        int bytes = Key.Length + ValueFor(was).ChargedBytes + NewLeaseBytes;
+        bytes += was.Live is { } live ? -live.ChargedBytes : KvLimits.VersionOverheadBytes;
         bool hadLease = (was.Live?.Stamp.Lease ?? 0) != 0;
         bool getsLease = Lease.Kind is LeaseBindingKind.New or LeaseBindingKind.Existing;
         return getsLease && !hadLease ? bytes + Key.Length : bytes;
@@ -85,8 +86,8 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
     internal int BytesAfter(int bytesBefore) => KeepsValue ? bytesBefore : Key.Length + Value.Length;
 
     /// <summary>The key's value after the put.</summary>
-    internal ReadOnlySpan<byte> ValueFor(KeyLookupResult was) =>
-        KeepsValue && was.Live is { } live ? live.Value : Value;
+    internal StoredValue ValueFor(KeyLookupResult was) =>
+        KeepsValue && was.Live is { } live ? live.AsSpan().StoredValue : Value;
 
     /// <summary>Checks the put against the key's current version.</summary>
     /// <returns>The reason to refuse the put, or <see cref="KvStatus.Done"/>.</returns>
@@ -95,7 +96,8 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
 
     internal ReadOnlySpan<byte> Key { get; }
 
-    internal ReadOnlySpan<byte> Value { get; }
+    /// <summary>The value. Only a decoded put may have a compressed one.</summary>
+    internal StoredValue Value { get; private init; }
 
     internal KvCondition Condition { get; }
 
@@ -110,15 +112,17 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
     /// </summary>
     public bool KeepsValue { get; init; }
 
+    private int NewLeaseBytes => Lease.IsNew ? LeasesView.StoredBytesEach : 0;
+
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> Encode()
     {
-        byte[] command = Encode(Key, KeepsValue ? [] : Value, Condition, WantsPrevious, Lease);
+        byte[] command = Encode(Key, KeepsValue ? [] : Value.Bytes, Condition, WantsPrevious, Lease);
         command[2] |= KeepsValue ? KeepsValueFlag : (byte)0;
         return command;
     }
 
-    /// <summary>Encodes the whole command.</summary>
+    /// <summary>Encodes the whole command, and compresses its value if that is worthwhile.</summary>
     /// <exception cref="ArgumentException">
     /// The key, the value, the condition or the lease is not allowed in a command.
     /// </exception>
@@ -137,18 +141,35 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
             throw new ArgumentException($"{lease} is not a lease that a key can have.", nameof(lease));
         }
 
+        byte[] buffer = StoredValue.RentBuffer(value.Length);
+        byte[] command = EncodeStored(key, StoredValue.Compress(value, buffer), condition, wantsPrevious, lease);
+        ArrayPool<byte>.Shared.Return(buffer);
+        return command;
+    }
+
+    /// <summary>Encodes the whole command, with a value as it is to be stored.</summary>
+    internal static byte[] EncodeStored(
+        ReadOnlySpan<byte> key,
+        StoredValue value,
+        KvCondition condition = default,
+        bool wantsPrevious = false,
+        LeaseBinding lease = default
+    )
+    {
         int keyAt = HeaderBytes + lease.EncodedBytes;
-        byte[] command = GC.AllocateUninitializedArray<byte>(keyAt + key.Length + value.Length);
-        int flags = (wantsPrevious ? CommandLayout.WantsPreviousFlag : 0) | ((int)lease.Kind << LeaseShift);
+        byte[] command = GC.AllocateUninitializedArray<byte>(keyAt + key.Length + value.Bytes.Length);
+        int flags = (int)lease.Kind << LeaseShift;
+        flags |= wantsPrevious ? CommandLayout.WantsPreviousFlag : 0;
+        flags |= value.IsCompressed ? CompressedFlag : 0;
         CommandLayout.WriteKeyWrite(command, Kind, key.Length, condition, (byte)flags);
-        BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(ValueBytesAt), value.Length);
+        BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(ValueBytesAt), value.Bytes.Length);
         if (lease.EncodedBytes > 0)
         {
             BinaryPrimitives.WriteInt64LittleEndian(command.AsSpan(HeaderBytes), lease.Number);
         }
 
         key.CopyTo(command.AsSpan(keyAt));
-        value.CopyTo(command.AsSpan(keyAt + key.Length));
+        value.Bytes.CopyTo(command.AsSpan(keyAt + key.Length));
         return command;
     }
 
@@ -156,7 +177,7 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
     public static string? Read(ReadOnlySpan<byte> bytes, out PutCommand command)
     {
         command = default;
-        const byte flags = CommandLayout.WantsPreviousFlag | LeaseFlags | KeepsValueFlag;
+        const byte flags = CommandLayout.WantsPreviousFlag | LeaseFlags | KeepsValueFlag | CompressedFlag;
         string? error = CommandLayout.ReadKeyWrite(
             bytes,
             HeaderBytes,
@@ -182,14 +203,21 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
             return $"a put claims a key of {keyBytes} bytes and a value of {valueBytes}, but {rest.Length} bytes follow";
         }
 
+        StoredValue value = new(rest[(int)keyBytes..], isCompressed: (bytes[2] & CompressedFlag) != 0);
+        if (!value.HasValidLength)
+        {
+            return $"a put has a compressed value of {valueBytes} bytes that states an impossible length";
+        }
+
         command = new PutCommand(
             rest[..(int)keyBytes],
-            rest[(int)keyBytes..],
+            value: [],
             condition,
             (bytes[2] & CommandLayout.WantsPreviousFlag) != 0,
             lease
         )
         {
+            Value = value,
             KeepsValue = keepsValue,
         };
         return null;
@@ -198,13 +226,42 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
     /// <summary>The key of a put command; empty for any other command.</summary>
     internal static ReadOnlyMemory<byte> KeyOf(ReadOnlyMemory<byte> command) =>
         CommandLayout.TryRead(command.Span, out PutCommand put)
-            ? command.Slice(command.Length - put.Value.Length - put.Key.Length, put.Key.Length)
+            ? command.Slice(command.Length - put.Value.Bytes.Length - put.Key.Length, put.Key.Length)
             : default;
 
     /// <inheritdoc/>
     /// <remarks>With either flag, the put copies the stored value, which may be far longer than the command.</remarks>
     public static bool MayBeExpensive(ReadOnlySpan<byte> bytes) =>
         (bytes[2] & (KeepsValueFlag | CommandLayout.WantsPreviousFlag)) != 0;
+
+    /// <inheritdoc/>
+    public static long UncompressedLength(ReadOnlySpan<byte> bytes)
+    {
+        if ((bytes[2] & CompressedFlag) == 0)
+        {
+            return bytes.Length;
+        }
+
+        _ = Read(bytes, out PutCommand put);
+        return bytes.Length - put.Value.Bytes.Length + put.Value.Length;
+    }
+
+    /// <inheritdoc/>
+    public static UInt128 Digest(ReadOnlySpan<byte> bytes)
+    {
+        _ = Read(bytes, out PutCommand put);
+        ReadOnlySpan<byte> keyAndValue = bytes[^(put.Key.Length + put.Value.Bytes.Length)..];
+
+        // Leave out the two fields of the header that depend on the compression.
+        Span<byte> header = stackalloc byte[bytes.Length - keyAndValue.Length];
+        bytes[..header.Length].CopyTo(header);
+        header[2] &= byte.MaxValue ^ CompressedFlag;
+        header.Slice(ValueBytesAt, sizeof(uint)).Clear();
+
+        // A put whose block does not decode is refused, so any digest will do for it.
+        KvItemSpan item = new(keyAndValue, put.Key.Length, stamp: default, put.Value.IsCompressed);
+        return Hash128.Combine(Hash128.Of(header), item.HashKeyAndValue() ?? 0);
+    }
 
     bool ICommand<PutCommand>.IsAllowed(AccountPermissions permissions, KvState? state)
     {
@@ -269,7 +326,13 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
             return entry.Unchanged(KvStatus.LeaseFull);
         }
 
-        KeyVersion version = state.Put(was, Key, ValueFor(was), Lease.Take(state, was));
+        // A transaction has decoded its blocks too.
+        if (!entry.HasCheckedQuota && !entry.TryDecode(Key, Value))
+        {
+            return entry.Unchanged(KvStatus.DamagedValue);
+        }
+
+        KeyVersion version = state.Put(was, Key, ValueFor(was), Lease.Take(state, was), entry.TakeHash(Value));
         return new KvResult(
             KvStatus.Done,
             state.Revision,

@@ -19,7 +19,7 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
     /// <summary>A reverted key is found and compared twice, and then written.</summary>
     private const int KeyCost = 8;
 
-    /// <summary>Comparing, compressing and hashing this many bytes costs 1.</summary>
+    /// <summary>Comparing, decoding and hashing this many bytes costs 1.</summary>
     private const int BytesPerCost = 128;
 
     private readonly KvState _state = entry.State;
@@ -122,7 +122,7 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
                 _refusal = entry.Unchanged(KvStatus.TooLarge);
             }
 
-            Count(current.Key, current.IsTombstone ? 0 : current.StoredBytes, target?.StoredBytes ?? 0);
+            Count(current.Key, current.IsTombstone ? null : current, target);
         }
 
         return _refusal is null;
@@ -223,24 +223,31 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
         return lastWritten.Stamp.Lease != 0 && !wasUnleasedAtPreview && (!wasUnleasedAtTarget || existsAtPreviewAndNow);
     }
 
-    /// <summary>Adds one key's change to the totals. A size of 0 means that the key does not exist.</summary>
-    private void Count(ReadOnlySpan<byte> key, int bytesBefore, int bytesAfter)
+    /// <summary>Adds one key's change to the totals. Null means that the key does not exist.</summary>
+    private void Count(ReadOnlySpan<byte> key, KeyVersion? before, KeyVersion? after)
     {
-        QuotaUsageDelta growth = QuotaUsageDelta.Of(bytesBefore, bytesAfter);
-        _growthBytes += growth.Bytes + (growth.Keys * KvLimits.VersionOverheadBytes);
-        _putBytes += bytesAfter > 0 ? bytesAfter + KvLimits.VersionOverheadBytes : 0;
-        _historyBytes +=
-            (bytesBefore > 0 ? bytesBefore + KvLimits.VersionOverheadBytes : 0)
-            + (bytesAfter > 0 ? 0 : KvLimits.TombstoneBytes);
-        if (bytesAfter > 0)
+        if (before is { } replaced)
         {
+            long bytes = replaced.ChargedBytes + KvLimits.VersionOverheadBytes;
+            _growthBytes -= bytes;
+            _historyBytes += bytes;
+        }
+
+        if (after is { } restored)
+        {
+            long bytes = restored.ChargedBytes + KvLimits.VersionOverheadBytes;
+            _growthBytes += bytes;
+            _putBytes += bytes;
             Puts++;
         }
         else
         {
+            _historyBytes += KvLimits.TombstoneBytes;
             Deletes++;
         }
 
+        // The quota of a prefix counts values uncompressed.
+        QuotaUsageDelta growth = QuotaUsageDelta.Of(before?.StoredBytes ?? 0, after?.StoredBytes ?? 0);
         for (QuotaTable.QuotaUsageMeter? meter = _state.Quotas.Innermost(key); meter is not null; meter = meter.Outer)
         {
             _usage[meter] = _usage.GetValueOrDefault(meter) + growth;

@@ -250,7 +250,7 @@ public readonly record struct RevertCommand(
         entry.LikelyLeaf = was.After.Leaf;
         if (target is { } old)
         {
-            state.Put(was, old.Key, old.Value);
+            state.Put(was, old.Key, old.AsSpan().StoredValue);
         }
         else
         {

@@ -24,6 +24,33 @@ internal readonly ref struct TransactionCommand(ReadOnlySpan<byte> encoded) : IC
 
     public static bool MayBeExpensive(ReadOnlySpan<byte> bytes) => true;
 
+    public static long UncompressedLength(ReadOnlySpan<byte> bytes)
+    {
+        long length = bytes.Length;
+        TransactionReader reader = new(bytes);
+        reader.SkipCompares();
+        for (int i = 0; i < reader.OperationCount; i++)
+        {
+            ReadOnlySpan<byte> operation = bytes[reader.ReadOperation()];
+            length += KvCommand.UncompressedLength(operation) - operation.Length;
+        }
+
+        return length;
+    }
+
+    public static UInt128 Digest(ReadOnlySpan<byte> bytes)
+    {
+        TransactionReader reader = new(bytes);
+        reader.SkipCompares();
+        UInt128 digest = Hash128.Of(bytes[..^reader.RemainingBytes]);
+        for (int i = 0; i < reader.OperationCount; i++)
+        {
+            digest = Hash128.Combine(digest, KvCommand.Digest(bytes[reader.ReadOperation()]));
+        }
+
+        return digest;
+    }
+
     public static string? Read(ReadOnlySpan<byte> bytes, out TransactionCommand command)
     {
         command = new TransactionCommand(bytes);
@@ -106,11 +133,7 @@ internal readonly ref struct TransactionCommand(ReadOnlySpan<byte> encoded) : IC
     private static bool HasGrowingOperation(ReadOnlySpan<byte> command)
     {
         TransactionReader reader = new(command);
-        for (int i = 0; i < reader.CompareCount; i++)
-        {
-            reader.ReadCompare();
-        }
-
+        reader.SkipCompares();
         bool mayGrow = false;
         for (int i = 0; i < reader.OperationCount && !mayGrow; i++)
         {
@@ -185,6 +208,17 @@ internal readonly ref struct TransactionCommand(ReadOnlySpan<byte> encoded) : IC
                     ? entry.Meter.Refusal(state.Revision)
                     : cost.QuotaRefusal ?? entry.Unchanged(status);
             yield break;
+        }
+
+        foreach (ReadOnlyMemory<byte> command in cost.HasCompressedValues ? chosen.Commands() : [])
+        {
+            if (CommandLayout.TryRead(command.Span, out PutCommand put) && !entry.TryDecode(put.Key, put.Value))
+            {
+                entry.Result = entry.Unchanged(KvStatus.DamagedValue);
+                yield break;
+            }
+
+            yield return null;
         }
 
         // The totals have passed, so the operations skip their own checks of quotas. Execute runs at the yield.

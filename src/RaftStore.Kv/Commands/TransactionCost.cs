@@ -60,6 +60,9 @@ internal sealed class TransactionCost(
     /// </summary>
     internal KvResult? QuotaRefusal { get; private set; }
 
+    /// <summary>After <see cref="Check"/>: true if a put of the chosen branch has a compressed value.</summary>
+    internal bool HasCompressedValues { get; private set; }
+
     /// <summary>
     /// The budget for the items that range operations return inline in the result. Valid only after
     /// <see cref="Check"/>.
@@ -316,6 +319,7 @@ internal sealed class TransactionCost(
     private KvStatus AddPut(in PutCommand put, in KeyLookupResult was, KvState changed)
     {
         _needsOldVersions |= NeedsOldVersion(put);
+        HasCompressedValues |= put.Value.IsCompressed;
         _putBytes += put.StoredBytes(was);
         _growthBytes += put.GrowthBytes(was);
         _resultBytes += put.WantsPrevious ? BytesOf(was.Live) : 0;

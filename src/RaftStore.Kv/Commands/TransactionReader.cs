@@ -23,6 +23,15 @@ internal ref struct TransactionReader(ReadOnlySpan<byte> command)
     /// <summary>Where the next comparison is in the command; an empty range if it is malformed.</summary>
     internal Range ReadCompare() => Take(KvCompare.LengthOf(_command[_position..]));
 
+    /// <summary>Moves to the first operation of a valid transaction.</summary>
+    internal void SkipCompares()
+    {
+        for (int i = 0; i < CompareCount; i++)
+        {
+            ReadCompare();
+        }
+    }
+
     /// <summary>Where the next operation is in the command; an empty range if it is cut off.</summary>
     internal Range ReadOperation()
     {

@@ -104,14 +104,14 @@ public sealed class StateExporter : IDisposable
     /// </exception>
     public IEnumerable<object?> VisitValues(ItemVisitor visitor)
     {
-        byte[] buffer = new byte[HardLimits.MaxKeyBytes + ValueCompression.MaxValueBytes];
+        byte[] buffer = new byte[HardLimits.MaxKeyBytes + StoredValue.MaxCompressedLength];
         VersionTotals totals = _history;
         foreach (
             object? step in VisitKeys(
                 (in KvItemSpan stored) =>
                 {
                     KvItemSpan item = stored.Decompress(buffer);
-                    totals.Add(item, replacedBytes: 0);
+                    totals.Add(item);
                     return visitor(item);
                 }
             )
@@ -220,12 +220,12 @@ public sealed class StateExporter : IDisposable
                 : _store.FindReplaced(change.Key, change.Stamp);
             if (previous is { } replaced)
             {
-                _history.Add(replaced.AsSpan(), replacedBytes: 0);
+                _history.Add(replaced.AsSpan());
             }
 
             if (change.IsTombstone)
             {
-                _history.Add(change.AsSpan(), replacedBytes: 0);
+                _history.Add(change.AsSpan());
             }
         }
 

@@ -32,6 +32,8 @@ public sealed class StateImporter(bool checksOnly) : IDisposable
 {
     private readonly KvState _state = new(KvLimits.Default);
 
+    private readonly byte[] _compressed = new byte[StoredValue.MaxCompressedLength];
+
     // The annex's numbers for the previous key. The next key's numbers are stored as differences from these.
     private readonly long[] _numbers = new long[StateAnnex.NumbersPerKey];
 
@@ -121,7 +123,7 @@ public sealed class StateImporter(bool checksOnly) : IDisposable
     /// <summary>True if the key has been added.</summary>
     public bool HasKey(ReadOnlySpan<byte> key) => _state.Versions.Find(key).IsLive;
 
-    /// <summary>Adds a key that has not been added yet, and copies its bytes. Its lease must exist.</summary>
+    /// <summary>Adds a key that has not been added yet, and compresses its value. Its lease must exist.</summary>
     public void AddKey(
         ReadOnlySpan<byte> keyAndValue,
         int keyBytes,
@@ -163,8 +165,18 @@ public sealed class StateImporter(bool checksOnly) : IDisposable
             Require(leaseExists, Problem);
         }
 
-        _state.Versions.Append(was, item.Key, checksOnly ? [] : item.Value, stamp, isEvent: false);
-        _totals.Add(item, replacedBytes: 0);
+        if (checksOnly)
+        {
+            _state.Versions.Append(was, item.Key, value: default, stamp, isEvent: false);
+            _totals.Add(item);
+        }
+        else
+        {
+            StoredValue value = StoredValue.Compress(item.Value, _compressed);
+            KeyVersion added = _state.Versions.Append(was, item.Key, value, stamp, isEvent: false);
+            _totals.Add(added.AsSpan(), item.HashKeyAndValue());
+        }
+
         _totals.Keys++;
         _lastModRevision = Math.Max(_lastModRevision, modRevision);
     }
@@ -194,7 +206,8 @@ public sealed class StateImporter(bool checksOnly) : IDisposable
                 DroppedRevision = revision,
                 OwedTrims = 0,
             },
-            _totals
+            _totals,
+            new EventCounts()
         );
         _hasGivenStore = !checksOnly;
 

@@ -58,7 +58,7 @@ public sealed class DeletionPreview
     private bool Add(in KvItemSpan item)
     {
         _keys++;
-        _freedBytes += item.Length + KvLimits.VersionOverheadBytes;
+        _freedBytes += item.ChargedBytes + KvLimits.VersionOverheadBytes;
         Leased += item.Lease == 0 ? 0 : 1;
 
         // An undo pays 1 to find each change of its revision.

@@ -132,7 +132,7 @@ public sealed class RevertPreview
                 Puts++;
             }
 
-            PutBytes += target is { } old ? old.StoredBytes + KvLimits.VersionOverheadBytes : 0;
+            PutBytes += target is { } old ? old.ChargedBytes + KvLimits.VersionOverheadBytes : 0;
         }
         else if (DiffScan.HasLease(target, current) && DiffScan.Differs(target, current))
         {

@@ -125,6 +125,26 @@ internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDis
         return moved;
     }
 
+    /// <summary>Takes over the segments of another arena, which is empty afterwards.</summary>
+    /// <param name="other">An arena that has never freed a record.</param>
+    /// <returns>What must be added to the addresses of its records.</returns>
+    internal long Append(Arena other)
+    {
+        long addressOffset = (long)_segments.Count << OffsetBits;
+        foreach (ArenaSegment? segment in other._segments)
+        {
+            segment!.Number = _segments.Count;
+            segment.Memory.EndAt(segment.UsedBytes);
+            _segments.Add(segment);
+        }
+
+        UsedBytes += other.UsedBytes;
+        LiveBytes += other.LiveBytes;
+        other._segments.Clear();
+        other.Dispose();
+        return addressOffset;
+    }
+
     /// <summary>Frees all records.</summary>
     public void Dispose()
     {
@@ -198,7 +218,7 @@ internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDis
 
     private sealed class ArenaSegment(int number, NativeSegment memory)
     {
-        internal int Number => number;
+        internal int Number { get; set; } = number;
 
         internal NativeSegment Memory => memory;
 
@@ -206,6 +226,6 @@ internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDis
 
         internal int LiveBytes { get; set; }
 
-        internal long AddressOf(int offset) => ((long)number << OffsetBits) + offset;
+        internal long AddressOf(int offset) => ((long)Number << OffsetBits) + offset;
     }
 }

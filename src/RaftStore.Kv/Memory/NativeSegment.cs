@@ -14,9 +14,11 @@ namespace RaftStore.Kv.Memory;
 /// </remarks>
 internal sealed unsafe partial class NativeSegment : IDisposable
 {
-    // Linux's PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, MADV_NOHUGEPAGE and MADV_POPULATE_WRITE.
+    // Linux's PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, MADV_DONTNEED, MADV_NOHUGEPAGE and
+    // MADV_POPULATE_WRITE.
     private const int ReadWrite = 0x1 | 0x2;
     private const int PrivateAnonymous = 0x02 | 0x20;
+    private const int DontNeed = 4;
     private const int NoHugePages = 15;
     private const int PopulateWrite = 23;
     private const int CacheLineBytes = 64;
@@ -74,6 +76,18 @@ internal sealed unsafe partial class NativeSegment : IDisposable
         {
             int end = (int)Math.Min(Length, ((long)bytes + PrefaultBytes - 1) / PrefaultBytes * PrefaultBytes);
             _ = Advise(_start + _prefaultedBytes, (nuint)(end - _prefaultedBytes), PopulateWrite);
+            _prefaultedBytes = end;
+        }
+    }
+
+    /// <summary>Gives back the pages that <see cref="Prefault"/> has mapped beyond the block's final content.</summary>
+    internal void EndAt(int bytes)
+    {
+        int pageBytes = Environment.SystemPageSize;
+        int end = (bytes + pageBytes - 1) / pageBytes * pageBytes;
+        if (end < _prefaultedBytes)
+        {
+            _ = Advise(_start + end, (nuint)(_prefaultedBytes - end), DontNeed);
             _prefaultedBytes = end;
         }
     }

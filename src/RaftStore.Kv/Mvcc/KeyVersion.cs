@@ -103,8 +103,11 @@ internal readonly struct KeyVersion
 
     internal ReadOnlySpan<byte> Value => AsSpan().Value;
 
-    /// <summary>The bytes of the version's key and value.</summary>
+    /// <summary>The bytes of the version's key and value, uncompressed.</summary>
     internal int StoredBytes => AsSpan().Length;
+
+    /// <inheritdoc cref="KvItemSpan.ChargedBytes"/>
+    internal int ChargedBytes => AsSpan().ChargedBytes;
 
     internal long CreateRevision => Stamp.CreateRevision;
 
@@ -121,32 +124,14 @@ internal readonly struct KeyVersion
         set => BinaryPrimitives.WriteInt64LittleEndian(_arena[Address][^sizeof(long)..], value);
     }
 
-    /// <summary>Writes a version, and compresses its value if that saves memory.</summary>
-    /// <param name="isCompressed">True if the value already has the format of <see cref="ValueCompression"/>.</param>
-    internal static KeyVersion Create(
-        Arena arena,
-        ReadOnlySpan<byte> key,
-        ReadOnlySpan<byte> value,
-        in VersionMetadata stamp,
-        bool isCompressed = false
-    )
+    /// <summary>Writes a version.</summary>
+    internal static KeyVersion Create(Arena arena, ReadOnlySpan<byte> key, StoredValue value, in VersionMetadata stamp)
     {
         KvInvariant.Check(
             key.Length is > 0 and <= HardLimits.MaxKeyBytes && !stamp.IsTombstone,
             "a version has an impossible key or stamp"
         );
-        if (isCompressed || value.Length is < ValueCompression.MinValueBytes or > ValueCompression.MaxValueBytes)
-        {
-            return Write(arena, key, value, stamp, isCompressed ? CompressedFlag : 0);
-        }
-
-        byte[] buffer = ArrayPool<byte>.Shared.Rent(value.Length);
-        ReadOnlySpan<byte> compressed = ValueCompression.Compress(value, buffer);
-        KeyVersion version = compressed.IsEmpty
-            ? Write(arena, key, value, stamp)
-            : Write(arena, key, compressed, stamp, CompressedFlag);
-        ArrayPool<byte>.Shared.Return(buffer);
-        return version;
+        return Write(arena, key, value.Bytes, stamp, value.IsCompressed ? CompressedFlag : 0);
     }
 
     /// <summary>Writes the tombstone of a version.</summary>

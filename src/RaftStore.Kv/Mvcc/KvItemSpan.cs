@@ -18,7 +18,7 @@ public readonly ref struct KvItemSpan
     private readonly bool _isCompressed;
 
     /// <param name="stored">
-    /// The key, directly followed by the value, which may be compressed; see <see cref="ValueCompression"/>.
+    /// The key, directly followed by the value, which may be compressed; see <see cref="Mvcc.StoredValue"/>.
     /// </param>
     internal KvItemSpan(
         ReadOnlySpan<byte> stored,
@@ -46,8 +46,7 @@ public readonly ref struct KvItemSpan
     public ReadOnlySpan<byte> Value => KeyAndValue[_keyBytes..];
 
     /// <summary>Bytes of the value.</summary>
-    public int ValueLength =>
-        _isCompressed ? ValueCompression.LengthOf(_stored[_keyBytes..]) : _stored.Length - _keyBytes;
+    public int ValueLength => StoredValue.Length;
 
     /// <summary>Bytes of the key and the value.</summary>
     public int Length => _keyBytes + ValueLength;
@@ -66,10 +65,11 @@ public readonly ref struct KvItemSpan
 
     internal VersionMetadata Stamp { get; }
 
-    internal bool IsCompressed => _isCompressed;
+    /// <summary>The value as it is stored.</summary>
+    internal StoredValue StoredValue => new(_stored[_keyBytes..], _isCompressed);
 
-    /// <summary>The value as it is stored; see <see cref="IsCompressed"/>.</summary>
-    internal ReadOnlySpan<byte> StoredValue => _stored[_keyBytes..];
+    /// <summary>What the key and the value count towards the store's quota, in bytes.</summary>
+    internal int ChargedBytes => _keyBytes + StoredValue.ChargedBytes;
 
     /// <summary>The same item with an empty value.</summary>
     public KvItemSpan WithoutValue() => new(Key, _keyBytes, Stamp);
@@ -93,26 +93,10 @@ public readonly ref struct KvItemSpan
     }
 
     /// <summary>Copies the value into a buffer of at least <see cref="ValueLength"/> bytes.</summary>
-    public void CopyValueTo(Span<byte> buffer)
-    {
-        if (_isCompressed)
-        {
-            ValueCompression.Decompress(_stored[_keyBytes..], buffer);
-        }
-        else
-        {
-            _stored[_keyBytes..].CopyTo(buffer);
-        }
-    }
+    public void CopyValueTo(Span<byte> buffer) => StoredValue.CopyTo(buffer);
 
-    /// <summary>
-    /// Compares the value with other bytes, in byte order. The comparison's cost depends only on the length of the
-    /// shorter of the two values.
-    /// </summary>
-    internal int CompareValueTo(ReadOnlySpan<byte> other) =>
-        _isCompressed
-            ? ValueCompression.Compare(_stored[_keyBytes..], other)
-            : _stored[_keyBytes..].SequenceCompareTo(other);
+    /// <inheritdoc cref="Mvcc.StoredValue.CompareTo"/>
+    internal int CompareValueTo(ReadOnlySpan<byte> other) => StoredValue.CompareTo(other);
 
     /// <summary>
     /// The same item with its value uncompressed. The result may use the buffer, which must have room for a compressed
@@ -130,31 +114,8 @@ public readonly ref struct KvItemSpan
     }
 
     /// <summary>Hashes <see cref="KeyAndValue"/> without allocating.</summary>
-    /// <param name="value">
-    /// The uncompressed value if the caller has it, which saves decompressing; otherwise empty.
-    /// </param>
-    internal UInt128 HashKeyAndValue(ReadOnlySpan<byte> value)
-    {
-        if (!_isCompressed)
-        {
-            return Hash128.Of(_stored);
-        }
-
-        byte[] buffer = ArrayPool<byte>.Shared.Rent(Length);
-        Key.CopyTo(buffer);
-        if (value.IsEmpty)
-        {
-            CopyValueTo(buffer.AsSpan(_keyBytes));
-        }
-        else
-        {
-            value.CopyTo(buffer.AsSpan(_keyBytes));
-        }
-
-        UInt128 hash = Hash128.Of(buffer.AsSpan(0, Length));
-        ArrayPool<byte>.Shared.Return(buffer);
-        return hash;
-    }
+    /// <returns>Null if the value's block does not decode.</returns>
+    internal UInt128? HashKeyAndValue() => _isCompressed ? StoredValue.HashWithKey(Key) : Hash128.Of(_stored);
 
     private byte[] ToArray()
     {

@@ -186,6 +186,28 @@ internal sealed class VersionIndex(Arena arena)
         }
     }
 
+    /// <summary>Adds a leaf of another index, whose versions all sort after those of this one.</summary>
+    internal void Append(LeafNode leaf)
+    {
+        LeafNode last = Root.LastLeaf;
+        leaf.Parent = null;
+        leaf.Next = null;
+        Generation++;
+        if (last.Count == 0)
+        {
+            Root = leaf;
+            return;
+        }
+
+        last.Next = leaf;
+        leaf.Previous = last;
+        _leaves++;
+
+        // Count the new slots as the last leaf's, and then proceed as if that leaf had been split.
+        AddToCounts(last, leaf.Count, (int)leaf.LiveKeys, leaf.LastRevision);
+        AddSibling(last, leaf, SeparatorOf(last, leaf));
+    }
+
     /// <summary>Changes a slot. Cursors stay valid.</summary>
     /// <param name="revision">
     /// If the slot is being marked as superseded, the revision that superseded it; otherwise 0.
@@ -312,17 +334,23 @@ internal sealed class VersionIndex(Arena arena)
             }
         }
 
-        // The separator is the shortest prefix that tells the halves apart. If one key's versions span both, it is that
-        // key with a change id.
+        AddSibling(left, right, SeparatorOf(left, right));
+    }
+
+    /// <summary>
+    /// The shortest prefix that tells two neighbours apart. If one key's versions span both, it is that key with a
+    /// change id.
+    /// </summary>
+    private (byte[] Key, ChangeId Id) SeparatorOf(LeafNode left, LeafNode right)
+    {
         KeyVersion first = new(arena, right.Slots[0].Address);
         int common = KeyVersion.KeyAt(arena, left.Slots[^1].Address).CommonPrefixLength(first.Key);
-        AddSibling(
-            left,
-            right,
-            common < first.Key.Length
-                ? (first.Key[..(common + 1)].ToArray(), default)
-                : (first.Key.ToArray(), first.Stamp.Id)
-        );
+        if (common < first.Key.Length)
+        {
+            return (first.Key[..(common + 1)].ToArray(), default);
+        }
+
+        return (first.Key.ToArray(), first.Stamp.Id);
     }
 
     /// <summary>

@@ -1,4 +1,3 @@
-using System.Runtime.InteropServices;
 using RaftStore.Kv.Memory;
 
 namespace RaftStore.Kv.Mvcc;
@@ -138,17 +137,14 @@ internal sealed class VersionStore : IDisposable
     /// To append a tombstone, the key must currently exist. A tombstone ignores the <paramref name="key"/> and
     /// <paramref name="value"/> arguments.</param>
     /// <param name="isEvent">
-    /// True to add the version to the event log. Pass false for a snapshot's versions that were written at or before
-    /// the dropped revision.
+    /// True to add the version to the event log. Pass false while loading; see <see cref="EndLoading"/>.
     /// </param>
-    /// <param name="isCompressed">True if the value already has the format of <see cref="ValueCompression"/>.</param>
     internal KeyVersion Append(
         in KeyLookupResult was,
         ReadOnlySpan<byte> key,
-        ReadOnlySpan<byte> value,
+        StoredValue value,
         in VersionMetadata stamp,
-        bool isEvent = true,
-        bool isCompressed = false
+        bool isEvent = true
     )
     {
         KeyVersion older = was.Newest.GetValueOrDefault();
@@ -159,7 +155,7 @@ internal sealed class VersionStore : IDisposable
         KvInvariant.Check(!stamp.IsTombstone || older.Version > 0, "a key that does not exist was deleted");
         KeyVersion version = stamp.IsTombstone
             ? KeyVersion.CreateTombstone(_arena, older.Address, stamp)
-            : KeyVersion.Create(_arena, key, value, stamp, isCompressed);
+            : KeyVersion.Create(_arena, key, value, stamp);
         if (was.Newest is not null)
         {
             VersionIndex.Replace(
@@ -246,33 +242,65 @@ internal sealed class VersionStore : IDisposable
     }
 
     /// <summary>
-    /// Finishes loading a snapshot. The loader appended the events in key order, so this method sorts them by revision.
+    /// Takes over the memory and the index leaves of a store whose versions all sort after this store's. Neither store
+    /// may have events yet.
     /// </summary>
-    /// <param name="droppedRevision">History begins after this revision.</param>
-    internal void EndLoading(long droppedRevision)
+    /// <param name="later">Must not be empty, and must not begin with a tombstone. It is useless afterwards.</param>
+    internal void Append(VersionStore later)
     {
+        long addressOffset = _arena.Append(later._arena);
+        LeafNode? leaf = later.Index.Seek(key: []).Leaf;
+
+        // The first key may have older versions in this store.
+        KeyVersion first = this[leaf.Slots[0].Address + addressOffset];
+        if (VersionBefore(Index.End, first.Key) is { } older)
+        {
+            IndexSlot superseded = new(older.Address, VersionState.Superseded);
+            VersionIndex.Replace(Index.End.Previous!.Value, superseded, first.ModRevision);
+        }
+
+        while (leaf is not null)
+        {
+            LeafNode? next = leaf.Next;
+            Relocate(leaf, addressOffset);
+            Index.Append(leaf);
+            leaf = next;
+        }
+    }
+
+    /// <summary>Finishes loading: puts the versions after the dropped revision into the event log.</summary>
+    /// <param name="droppedRevision">History begins after this revision.</param>
+    /// <param name="history">Has counted the versions after that revision.</param>
+    /// <returns>False if the ordinals of a revision are not 0, 1, 2 and so on. The store is then useless.</returns>
+    internal bool EndLoading(long droppedRevision, EventCounts history)
+    {
+        const long NoAddress = -1;
         ReclaimedRevision = droppedRevision;
-        if (Events.End == 0)
+        long eventCount = history.Accumulate();
+        while (Events.End < eventCount)
         {
-            return;
+            Events.Append(NoAddress);
         }
 
-        // Pack revision, ordinal and address into one number, so that sorting dereferences no pointers.
-        using NativeSegment scratch = new((int)(Events.End * 2 * sizeof(long)));
-        Span<UInt128> events = MemoryMarshal.Cast<byte, UInt128>(scratch.Bytes);
-        for (int i = 0; i < events.Length; i++)
+        for (IndexCursor at = Index.Seek(key: []); eventCount > 0 && at.HasSlot; at = at.Next)
         {
-            KeyVersion version = EventAt(i);
-            events[i] =
-                ((((UInt128)version.ModRevision << 32) | (uint)version.Stamp.Ordinal) << AddressBits)
-                | (ulong)version.Address;
+            Index.PrefetchAfter(at);
+            ChangeId id = IdAt(at.Slot.Address);
+            if (id.Revision <= droppedRevision)
+            {
+                continue;
+            }
+
+            long position = history.PositionOf(id);
+            if (position >= eventCount || Events[position] != NoAddress)
+            {
+                return false;
+            }
+
+            Events[position] = at.Slot.Address;
         }
 
-        events.Sort();
-        for (int i = 0; i < events.Length; i++)
-        {
-            Events[i] = (long)(events[i] & ((1UL << AddressBits) - 1));
-        }
+        return true;
     }
 
     /// <summary>True if the event log has an event that is older than the given revision.</summary>
@@ -368,6 +396,19 @@ internal sealed class VersionStore : IDisposable
         );
         _lastSlot = at!.Value;
         return _lastSlot;
+    }
+
+    /// <summary>Adds an offset to the addresses in a leaf, and to those in its tombstones.</summary>
+    private void Relocate(LeafNode leaf, long addressOffset)
+    {
+        foreach (ref IndexSlot slot in leaf.Slots)
+        {
+            slot = new IndexSlot(slot.Address + addressOffset, slot.State);
+            if (slot.State != VersionState.Live && this[slot.Address] is { IsTombstone: true } tombstone)
+            {
+                tombstone.DeletedAddress += addressOffset;
+            }
+        }
     }
 
     private void Remove(IndexCursor at)

@@ -254,8 +254,8 @@ public sealed class KvReader : IDisposable
     public KvReader KeepChangesAfter(long revision) => new(View, Kind, Math.Max(FirstChange, revision + 1), Stripe);
 
     /// <summary>
-    /// Writes the whole state with its history, without checking permissions. The order of the output depends only on
-    /// the state.
+    /// Writes the whole state with its history for a backup, without checking permissions. No value is compressed, so
+    /// the output does not depend on the builds that received the values.
     /// </summary>
     /// <param name="progress">
     /// Called from time to time with the bytes written so far, so that the caller can limit the rate.
@@ -272,8 +272,8 @@ public sealed class KvReader : IDisposable
     }
 
     /// <summary>
-    /// Like <see cref="WriteSnapshot"/>, but writes compressed values as they are in memory. Such a snapshot is smaller
-    /// and loads faster, but its bytes may differ between builds.
+    /// Like <see cref="WriteSnapshot"/>, but writes compressed values as they are in memory. A node's own snapshots
+    /// must be written this way, because the lengths of the blocks are replicated state.
     /// </summary>
     /// <param name="progress">
     /// Called from time to time with the bytes written so far, and with their number if no value were compressed.

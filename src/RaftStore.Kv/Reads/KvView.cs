@@ -24,6 +24,7 @@ public sealed class KvView
         KeyCount = state.Totals.LiveKeys;
         Locks = state.Locks;
         UsedBytes = state.UsedBytes;
+        UncompressedBytes = UsedBytes - state.Totals.ChargedBytes + state.Totals.StoredBytes;
         LiveBytes = state.LiveBytes;
         HistoryBytes = state.HistoryBytes;
         HasDroppedRevision = state.HasDroppedRevision;
@@ -78,13 +79,17 @@ public sealed class KvView
     /// <summary>The number of live keys.</summary>
     public long KeyCount { get; }
 
-    /// <summary>Bytes of keys and values of all live and retained versions.</summary>
+    /// <summary>Bytes of keys and uncompressed values of all live and retained versions.</summary>
     public long StoredBytes => Summary.StoredBytes;
 
     /// <summary>
     /// The bytes that count towards the quota: current and old keys and values, leases, locks and remembered results.
     /// </summary>
+    /// <remarks>A compressed value counts as much as it takes in memory, but at least a quarter of its length.</remarks>
     public long UsedBytes { get; }
+
+    /// <summary><see cref="UsedBytes"/> with every value at its full length. A backup is about this long.</summary>
+    public long UncompressedBytes { get; }
 
     /// <summary>
     /// The part of <see cref="UsedBytes"/> that compaction cannot free. This value is <see cref="UsedBytes"/> minus the

@@ -53,10 +53,10 @@ namespace RaftStore.Kv.Snapshots;
 ///           and bit 30 if the value is compressed
 ///  44  i32  ordinal: the number of earlier changes in the same revision
 ///  48  the attribution, if there is one: i64 time of day, i64 account
-///      the value; a compressed one is its original length as an i32, then an LZ4 block
+///      the value; a compressed one is a block of StoredValue
 /// </code>
-/// The snapshot ends with the last key. A snapshot does not contain the event log. The loader rebuilds the event log
-/// from the versions that are newer than the dropped revision. The rebuilt events are sorted by revision, then ordinal.
+/// The snapshot ends with the last key. The event log consists of the versions that are newer than the dropped
+/// revision. Each one's position in it is its ordinal plus the number of changes in the earlier revisions.
 /// </remarks>
 internal static class KvSnapshotFormat
 {
@@ -78,9 +78,9 @@ internal static class KvSnapshotFormat
 
     private static ReadOnlySpan<byte> Magic => "RSKVSNAP"u8;
 
-    /// <summary>An upper bound on the snapshot size of a state's keys, versions and tables.</summary>
+    /// <summary>An upper bound on what a state's keys, versions and tables take in a node's snapshot.</summary>
     internal static long MaxBytesOf(KvState state) =>
-        state.Totals.StoredBytes
+        state.Totals.ChargedBytes
         + (state.Totals.Keys * KeyHeaderBytes)
         + (state.Totals.Versions * VersionHeaderBytes)
         + state.Tables.StoredBytes
@@ -201,8 +201,9 @@ internal static class KvSnapshotFormat
     {
         VersionMetadata stamp = version.Stamp;
         target.WriteFields(stamp.CreateRevision, stamp.ModRevision, stamp.Version, stamp.Lease, stamp.ClusterTimeMs);
-        uint flags = (stamp.Attribution.IsKnown ? AttributedFlag : 0) | (version.IsCompressed ? CompressedFlag : 0);
-        BinaryPrimitives.WriteUInt32LittleEndian(target[ValueBytesAt..], (uint)version.StoredValue.Length | flags);
+        StoredValue value = version.StoredValue;
+        uint flags = (stamp.Attribution.IsKnown ? AttributedFlag : 0) | (value.IsCompressed ? CompressedFlag : 0);
+        BinaryPrimitives.WriteUInt32LittleEndian(target[ValueBytesAt..], (uint)value.Bytes.Length | flags);
         BinaryPrimitives.WriteInt32LittleEndian(target[OrdinalAt..], stamp.Ordinal);
         if (stamp.Attribution.IsKnown)
         {

@@ -9,42 +9,37 @@ namespace RaftStore.Kv.Snapshots;
 /// Loading does not affect the node's current store. Not thread-safe.
 /// </summary>
 /// <remarks>
-/// The loader reads one part of the snapshot (such as a header or a key) at a time. The parts read so far always tell
-/// the loader how long the next part is. A snapshot with an oversized key or value is rejected. Versions arrive in
-/// index order, so they are appended without a search.
+/// The calling thread reads one section of the snapshot (such as a header or a key) at a time, and checks their order.
+/// The sections read so far always tell how long the next one is. The versions are collected in parts, which other
+/// threads decode, hash and store (<see cref="SnapshotPartQueue"/>).
 /// <para>
-/// <see cref="Expect"/> names the next part and its length, and <see cref="Add"/> collects its bytes. The part's
-/// <c>Take</c> method then checks and stores it, and expects the one after it. The order is: the header; each table's
-/// header and records; each key's header, the key and its versions (<see cref="KvSnapshotFormat"/>).
+/// <see cref="Expect"/> names the next section and its length, and <see cref="Add"/> collects its bytes. The section's
+/// <c>Take</c> method then checks it, and expects the one after it. The order is: the header; each table's header and
+/// records; each key's header, the key and its versions (<see cref="KvSnapshotFormat"/>).
 /// </para>
 /// </remarks>
+#pragma warning disable CA1001 // The parts are freed at the end of the snapshot, by Abandon, or else by finalizers.
 public sealed class KvSnapshotLoader
+#pragma warning restore CA1001
 {
     private const string IfNewer = "If a newer version of RaftStore wrote it, start that version.";
 
     // Holds each kind of header in turn.
     private readonly byte[] _headerBuffer = new byte[KvSnapshotFormat.HeaderBytes];
-    private readonly bool _checksOnly;
+    private readonly SnapshotLoadMode _mode;
 
-    // The current key, followed by its current value.
-    private byte[] _keyAndValue = new byte[2 * HardLimits.MaxKeyBytes];
-
-    // The same with the value decompressed, if the snapshot has it compressed.
-    private byte[] _original = [];
-
-    // The previous key, to check the order.
+    // The current key, and the previous one, to check the order.
+    private readonly byte[] _key = new byte[HardLimits.MaxKeyBytes];
     private readonly byte[] _lastKey = new byte[HardLimits.MaxKeyBytes];
     private int _lastKeyBytes;
+
+    private readonly EventCounts _history = new();
+    private SnapshotPartQueue? _parts;
     private VersionTotals _totals;
 
-    // The key's previous version, and that version's size (0 for a tombstone).
-    private VersionMetadata _previousStamp;
-    private KeyVersion? _previousVersion;
-    private int _previousBytes;
-
-    // The current part is read into _target. _wantedBytes is the part's length, and _filledBytes counts the bytes
-    // received so far.
-    private SnapshotSection _part = SnapshotSection.Header;
+    // The current section is read into _target, or into the current part if it is a value. _wantedBytes is the
+    // section's length, and _filledBytes counts the bytes received so far.
+    private SnapshotSection _section = SnapshotSection.Header;
     private byte[] _target;
     private int _filledBytes;
     private int _wantedBytes = KvSnapshotFormat.HeaderBytes;
@@ -62,17 +57,18 @@ public sealed class KvSnapshotLoader
     private int _keyBytes;
     private long _keysLeft;
     private long _versionsLeft;
+
+    // The current key's latest version so far; the default before its first.
     private VersionMetadata _stamp;
 
     /// <summary>Creates a loader that expects the first byte.</summary>
-    /// <param name="checksOnly">
-    /// True to validate the snapshot without building a store. When only validating, the loader keeps just the tables
-    /// and the current version in memory. Finish with <see cref="Check"/>.
+    /// <param name="mode">
+    /// What to do with the versions. After <see cref="SnapshotLoadMode.Check"/>, finish with <see cref="Check"/>.
     /// </param>
-    public KvSnapshotLoader(bool checksOnly = false)
+    public KvSnapshotLoader(SnapshotLoadMode mode = SnapshotLoadMode.Load)
     {
         _target = _headerBuffer;
-        _checksOnly = checksOnly;
+        _mode = mode;
     }
 
     private enum SnapshotSection
@@ -95,9 +91,15 @@ public sealed class KvSnapshotLoader
     /// </summary>
     public RulesVersion OldestRules { get; init; } = RulesVersion.Oldest;
 
+    /// <summary>Runs a call on another thread, so that all cores share the work; null to use only the caller's.</summary>
+    public Func<Action, Task>? Offload { get; init; }
+
+    /// <summary>How many bytes of versions one thread loads at a time; at most 2 MiB.</summary>
+    public int PartBytes { get; init; } = 1 << 20;
+
     /// <summary>Adds the next block of the snapshot. Blocks may be split at any byte.</summary>
     /// <exception cref="FormatException">
-    /// The bytes are not a snapshot in a known format; the loader cannot be used any more.
+    /// The bytes so far are not a snapshot in a known format; the loader cannot be used any more.
     /// </exception>
     public void Add(ReadOnlySpan<byte> block)
     {
@@ -105,7 +107,7 @@ public sealed class KvSnapshotLoader
         {
             while (!block.IsEmpty)
             {
-                if (_part is SnapshotSection.End or SnapshotSection.Refused)
+                if (_section is SnapshotSection.End or SnapshotSection.Refused)
                 {
                     throw new FormatException(
                         "The snapshot has data after its last key, or after a part that was refused."
@@ -113,15 +115,16 @@ public sealed class KvSnapshotLoader
                 }
 
                 int count = Math.Min(block.Length, _wantedBytes - _filledBytes);
-                block[..count].CopyTo(_target.AsSpan(_filledBytes));
+                Span<byte> target = _section == SnapshotSection.Value ? _parts!.Current.End(_wantedBytes) : _target;
+                block[..count].CopyTo(target[_filledBytes..]);
                 block = block[count..];
                 _filledBytes += count;
-                TakeFullParts();
+                TakeFullSections();
             }
         }
         catch (FormatException)
         {
-            _part = SnapshotSection.Refused;
+            Abandon();
             throw;
         }
     }
@@ -130,13 +133,13 @@ public sealed class KvSnapshotLoader
     /// <exception cref="FormatException">The snapshot is incomplete, or does not match its own state hash.</exception>
     public KvSnapshotInfo Check()
     {
-        if (_part != SnapshotSection.End || _header is null)
+        if (_section != SnapshotSection.End || _header is null)
         {
             throw new FormatException("The snapshot ends before its last key, or part of it was refused.");
         }
 
         // A loader can be completed only once, so that two stores never share the same mutable state.
-        _part = SnapshotSection.Refused;
+        _section = SnapshotSection.Refused;
         StateSummary counted = _header with { VersionSum = _totals.HashSum };
         if (!counted.Matches(_totals) || counted.Hash() != _hash)
         {
@@ -163,29 +166,30 @@ public sealed class KvSnapshotLoader
     /// </summary>
     public void Abandon()
     {
+        _parts?.Dispose();
         _state?.Versions.Dispose();
         _state = null;
-        _part = SnapshotSection.Refused;
+        _section = SnapshotSection.Refused;
     }
 
     /// <summary>Returns the loaded state.</summary>
     /// <exception cref="FormatException">The snapshot is incomplete, or does not match its own state hash.</exception>
     internal KvState Complete()
     {
-        KvInvariant.Check(!_checksOnly, "a loader that only checks was asked for its store");
+        KvInvariant.Check(_mode != SnapshotLoadMode.Check, "a loader that only checks was asked for its store");
         Check();
         KvState state = _state!;
-        state.Restore(_header!, _totals);
+        state.Restore(_header!, _totals, _history);
         _state = null;
         return state;
     }
 
-    // Loop, because the next part may have length 0 and so be complete already.
-    private void TakeFullParts()
+    // Loop, because the next section may have length 0 and so be complete already.
+    private void TakeFullSections()
     {
-        while (_filledBytes == _wantedBytes && _part != SnapshotSection.End)
+        while (_filledBytes == _wantedBytes && _section != SnapshotSection.End)
         {
-            switch (_part)
+            switch (_section)
             {
                 case SnapshotSection.Header:
                     TakeHeader();
@@ -212,7 +216,7 @@ public sealed class KvSnapshotLoader
                     TakeVersion();
                     break;
                 default:
-                    throw new KvInvariantException("a snapshot's loader took a part that does not exist");
+                    throw new KvInvariantException("a snapshot's loader took a section that does not exist");
             }
         }
     }
@@ -223,6 +227,7 @@ public sealed class KvSnapshotLoader
 
         // The rules start out unset, because the snapshot's own table restores them.
         _state = new KvState(KvLimits.Default) { Rules = RulesVersion.None };
+        _parts = new SnapshotPartQueue(_state.Versions, _mode, PartBytes, Offload);
         _keysLeft = _header.EntryCount;
         ExpectTableOrKey();
     }
@@ -270,12 +275,12 @@ public sealed class KvSnapshotLoader
         }
 
         _keyBytes = (int)keyBytes;
-        Expect(SnapshotSection.Key, _keyAndValue, _keyBytes);
+        Expect(SnapshotSection.Key, _key, _keyBytes);
     }
 
     private void TakeKey()
     {
-        ReadOnlySpan<byte> key = _keyAndValue.AsSpan(0, _keyBytes);
+        ReadOnlySpan<byte> key = _key.AsSpan(0, _keyBytes);
         if (key.SequenceCompareTo(_lastKey.AsSpan(0, _lastKeyBytes)) <= 0)
         {
             throw new FormatException("The snapshot's keys are not in order.");
@@ -283,9 +288,7 @@ public sealed class KvSnapshotLoader
 
         key.CopyTo(_lastKey);
         _lastKeyBytes = _keyBytes;
-        _previousStamp = default;
-        _previousVersion = null;
-        _previousBytes = 0;
+        _stamp = default;
         _totals.Keys++;
         Expect(SnapshotSection.VersionHeader, _headerBuffer, KvSnapshotFormat.VersionHeaderBytes);
     }
@@ -300,89 +303,74 @@ public sealed class KvSnapshotLoader
             return;
         }
 
+        VersionMetadata previous = _stamp;
         _stamp = KvSnapshotFormat.ReadVersionHeader(_headerBuffer, out int valueBytes);
+        CheckFollows(previous);
+        if (_stamp.ModRevision > _header!.DroppedRevision && _mode != SnapshotLoadMode.Check)
+        {
+            _history.Add(_stamp.ModRevision);
+        }
 
-        // A version that is still in history must be preceded in the snapshot by the version that it replaced. Only a
-        // key's oldest version may be at or below the header's DroppedRevision.
+        // A tombstone stays in the part of the version that it deletes, because it holds that version's address.
+        if (!_stamp.IsTombstone && !_parts!.Current.HasRoomFor(_keyBytes + valueBytes))
+        {
+            _parts.Submit();
+        }
+
+        _versionsLeft--;
+        bool isCompressed = KvSnapshotFormat.IsCompressed(_headerBuffer);
+        _parts!.Current.Add(_key.AsSpan(0, _keyBytes), _stamp, valueBytes, isCompressed, isNewest: _versionsLeft == 0);
+        Expect(SnapshotSection.Value, target: [], valueBytes);
+    }
+
+    /// <summary>
+    /// A version that is still in history must be preceded in the snapshot by the version that it replaced. Only a
+    /// key's oldest version may be at or below the header's dropped revision.
+    /// </summary>
+    /// <param name="previous">The key's previous version; the default if there is none.</param>
+    private void CheckFollows(in VersionMetadata previous)
+    {
         bool createsKey = _stamp.Version == 1;
-        bool keyWasAbsent = _previousBytes == 0;
-        bool isOldest = _previousStamp.ModRevision == 0;
+        bool keyWasAbsent = previous.Version == 0;
+        bool isOldest = previous.ModRevision == 0;
         bool follows =
             _stamp.ModRevision > _header!.DroppedRevision
                 ? createsKey == keyWasAbsent
                 : isOldest && !_stamp.IsTombstone;
         if (
             !follows
-            || !_stamp.Id.IsAfter(_previousStamp.Id)
+            || !_stamp.Id.IsAfter(previous.Id)
             || _stamp.ModRevision > _header.Revision
             || _stamp.ClusterTimeMs > _header.ClusterTimeMs
         )
         {
             throw new FormatException(
                 $"The snapshot holds a version of revision {_stamp.ModRevision} at {_stamp.ClusterTimeMs} ms "
-                    + $"after one of revision {_previousStamp.ModRevision}."
+                    + $"after one of revision {previous.ModRevision}."
             );
         }
-
-        if (_keyAndValue.Length < _keyBytes + valueBytes)
-        {
-            // Grow by at least a quarter, so that slowly growing values cause few copies.
-            Array.Resize(ref _keyAndValue, Math.Max(_keyBytes + valueBytes, _keyAndValue.Length / 4 * 5));
-        }
-
-        Expect(SnapshotSection.Value, _keyAndValue, _keyBytes + valueBytes, _keyBytes);
     }
 
     private void TakeVersion()
     {
-        ReadOnlySpan<byte> stored = _keyAndValue.AsSpan(0, _wantedBytes);
-        bool isCompressed = KvSnapshotFormat.IsCompressed(_headerBuffer);
-        KvItemSpan version = new(isCompressed ? Decompress(stored) : stored, _keyBytes, _stamp);
-        _totals.Add(version, _previousBytes);
-        _previousStamp = _stamp;
-        _previousBytes = _stamp.IsTombstone ? 0 : version.Length;
-        if (!_checksOnly)
-        {
-            VersionStore store = _state!.Versions;
-            bool isEvent = _stamp.ModRevision > _header!.DroppedRevision;
-            KeyLookupResult last = new(store.Index.End, _previousVersion);
-            _previousVersion = store.Append(last, version.Key, stored[_keyBytes..], _stamp, isEvent, isCompressed);
-        }
-
-        if (--_versionsLeft > 0)
+        if (_versionsLeft > 0)
         {
             Expect(SnapshotSection.VersionHeader, _headerBuffer, KvSnapshotFormat.VersionHeaderBytes);
             return;
         }
 
         // This was the key's newest version. If it is live, Reindex attaches the key to its lease and its lock.
-        if (!_checksOnly && !_stamp.IsTombstone && !_state!.Reindex(version.Key, before: default, _stamp))
+        if (
+            _mode != SnapshotLoadMode.Check
+            && !_stamp.IsTombstone
+            && !_state!.Reindex(_key.AsSpan(0, _keyBytes), before: default, _stamp)
+        )
         {
             throw new FormatException($"The snapshot holds a key of lease {_stamp.Lease}, which does not exist.");
         }
 
         _keysLeft--;
         ExpectKeyOrEnd();
-    }
-
-    /// <returns>The key, followed by the original value.</returns>
-    private ReadOnlySpan<byte> Decompress(ReadOnlySpan<byte> stored)
-    {
-        if (_original.Length == 0)
-        {
-            _original = new byte[HardLimits.MaxKeyBytes + ValueCompression.MaxValueBytes];
-        }
-
-        stored[.._keyBytes].CopyTo(_original);
-        int valueBytes = ValueCompression.TryDecompress(stored[_keyBytes..], _original.AsSpan(_keyBytes));
-        if (valueBytes < 0)
-        {
-            throw new FormatException(
-                $"The snapshot holds an invalid compressed value at revision {_stamp.ModRevision}."
-            );
-        }
-
-        return _original.AsSpan(0, _keyBytes + valueBytes);
     }
 
     private void ExpectRecordOrTable()
@@ -422,13 +410,15 @@ public sealed class KvSnapshotLoader
         }
         else
         {
-            _part = SnapshotSection.End;
+            _totals.Add(_parts!.Finish());
+            _parts.Dispose();
+            _section = SnapshotSection.End;
         }
     }
 
-    private void Expect(SnapshotSection part, byte[] target, int wantedBytes, int filledBytes = 0)
+    private void Expect(SnapshotSection section, byte[] target, int wantedBytes, int filledBytes = 0)
     {
-        _part = part;
+        _section = section;
         _target = target;
         _filledBytes = filledBytes;
         _wantedBytes = wantedBytes;

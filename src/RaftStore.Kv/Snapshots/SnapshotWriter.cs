@@ -38,12 +38,11 @@ internal sealed class SnapshotWriter(
     private long _bytesSavedByCompression;
     private long _reportedBytes;
 
-    // Where the next batch resumes: the current key, its last written version (id and size), and the number of its
+    // Where the next batch resumes: the current key, the id of its last written version, and the number of its
     // versions still to write.
     private byte[] _key = [];
     private ChangeId _after;
     private long _versionsLeft;
-    private int _replacedBytes;
 
     /// <summary>
     /// The bytes written so far, plus those that compression has saved. Every value is decompressed and hashed, so this
@@ -202,31 +201,32 @@ internal sealed class SnapshotWriter(
         _batch.Advance(KvSnapshotFormat.KeyHeaderBytes);
         _batch.Write(key);
         _totals.Keys++;
-        _replacedBytes = 0;
         return at;
     }
 
     private void Copy(in KvItemSpan version)
     {
-        byte[] buffer = version.IsCompressed ? ArrayPool<byte>.Shared.Rent(version.Length) : [];
-        KvItemSpan original = version.Decompress(buffer);
-        _totals.Add(original, _replacedBytes);
-        _replacedBytes = version.Stamp.IsTombstone ? 0 : version.Length;
         _versionsLeft--;
-        Write(keepsCompression ? version : original);
-        if (version.IsCompressed)
+        if (keepsCompression || !version.StoredValue.IsCompressed)
         {
-            ArrayPool<byte>.Shared.Return(buffer);
+            Write(version);
+            return;
         }
+
+        byte[] buffer = ArrayPool<byte>.Shared.Rent(version.Length);
+        Write(version.Decompress(buffer));
+        ArrayPool<byte>.Shared.Return(buffer);
     }
 
     private void Write(in KvItemSpan version)
     {
+        _totals.Add(version);
+        ReadOnlySpan<byte> value = version.StoredValue.Bytes;
         int headerBytes = KvSnapshotFormat.HeaderBytesOf(version.Stamp);
-        Span<byte> record = _batch.GetSpan(headerBytes + version.StoredValue.Length);
+        Span<byte> record = _batch.GetSpan(headerBytes + value.Length);
         KvSnapshotFormat.WriteVersionHeader(record, version);
-        version.StoredValue.CopyTo(record[headerBytes..]);
-        _batch.Advance(headerBytes + version.StoredValue.Length);
-        _bytesSavedByCompression += version.ValueLength - version.StoredValue.Length;
+        value.CopyTo(record[headerBytes..]);
+        _batch.Advance(headerBytes + value.Length);
+        _bytesSavedByCompression += version.ValueLength - value.Length;
     }
 }

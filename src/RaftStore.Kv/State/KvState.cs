@@ -187,6 +187,12 @@ internal sealed class KvState
     /// </summary>
     internal long Steps { get; set; }
 
+    /// <summary>
+    /// Another work counter: the uncompressed length of the compressed values in the applied commands. This counter is
+    /// not replicated.
+    /// </summary>
+    internal long DecodedBytes { get; set; }
+
     /// <summary>The total size, count and hash of all key versions.</summary>
     internal ref readonly VersionTotals Totals => ref _totals;
 
@@ -321,12 +327,19 @@ internal sealed class KvState
     /// <summary>Sets the value of a key in the current revision.</summary>
     /// <param name="was">The key's state before the write, as returned by <c>Find</c>.</param>
     /// <param name="lease">The id of the key's lease, which must exist; 0 for none.</param>
+    /// <param name="contentHash">See <see cref="VersionTotals.Add(in KvItemSpan, UInt128?)"/>.</param>
     /// <returns>The new version.</returns>
-    internal KeyVersion Put(in KeyLookupResult was, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long lease = 0)
+    internal KeyVersion Put(
+        in KeyLookupResult was,
+        ReadOnlySpan<byte> key,
+        StoredValue value,
+        long lease = 0,
+        UInt128? contentHash = null
+    )
     {
         BeginRevision();
         VersionMetadata live = was.Live?.Stamp ?? new VersionMetadata { CreateRevision = Revision };
-        KeyVersion version = Write(was, key, value, live.CreateRevision, live.Version + 1, lease);
+        KeyVersion version = Write(was, key, value, live.CreateRevision, live.Version + 1, lease, contentHash);
         bool leaseExists = Reindex(key, live, version.Stamp);
         KvInvariant.Check(leaseExists, "a key was put under a lease that does not exist");
         return version;
@@ -339,7 +352,15 @@ internal sealed class KvState
     internal void Delete(in KeyLookupResult was, long expiredLease = 0)
     {
         BeginRevision();
-        KeyVersion tombstone = Write(was, key: [], value: [], createRevision: 0, number: 0, expiredLease);
+        KeyVersion tombstone = Write(
+            was,
+            key: [],
+            value: default,
+            createRevision: 0,
+            number: 0,
+            expiredLease,
+            contentHash: null
+        );
         VersionMetadata before = was.Newest!.Value.Stamp;
         if (before.Lease != 0)
         {
@@ -471,7 +492,7 @@ internal sealed class KvState
             if (oldest.Version != 1)
             {
                 bytes -=
-                    Versions[ReplacedAddress(oldest)].StoredBytes
+                    Versions[ReplacedAddress(oldest)].ChargedBytes
                     + KvLimits.VersionOverheadBytes
                     + (oldest.IsTombstone ? KvLimits.TombstoneBytes : 0);
             }
@@ -505,7 +526,9 @@ internal sealed class KvState
         };
 
     /// <summary>Completes the loading of a snapshot, whose versions are in <see cref="Versions"/>.</summary>
-    internal void Restore(StateSummary header, in VersionTotals totals)
+    /// <param name="history">Has counted the versions after the dropped revision.</param>
+    /// <exception cref="FormatException">A revision lacks one of its changes.</exception>
+    internal void Restore(StateSummary header, in VersionTotals totals, EventCounts history)
     {
         Revision = header.Revision;
         CompactedRevision = header.CompactedRevision;
@@ -514,22 +537,33 @@ internal sealed class KvState
         AppliedIndex = header.AppliedIndex;
         ClusterTimeMs = header.ClusterTimeMs;
         _totals = totals;
-        Versions.EndLoading(DroppedRevision);
+        if (!Versions.EndLoading(DroppedRevision, history))
+        {
+            throw new FormatException("The snapshot's history lacks a change, or has one twice.");
+        }
     }
 
     private KeyVersion Write(
         in KeyLookupResult was,
         ReadOnlySpan<byte> key,
-        ReadOnlySpan<byte> value,
+        StoredValue value,
         long createRevision,
         long number,
-        long lease
+        long lease,
+        UInt128? contentHash
     )
     {
         VersionMetadata stamp = new(createRevision, Revision, number, lease, ClusterTimeMs, _changes, Attribution);
         KeyVersion version = Versions.Append(was, key, value, stamp);
-        int replacedBytes = was.Live?.StoredBytes ?? 0;
-        _totals.Add(version.AsSpan(), replacedBytes, value);
+        _totals.Add(version.AsSpan(), contentHash);
+        int replacedBytes = 0;
+        if (was.Live is { } live)
+        {
+            KvItemSpan replaced = live.AsSpan();
+            _totals.Supersede(replaced);
+            replacedBytes = replaced.Length;
+        }
+
         if (Quotas.Count > 0)
         {
             Quotas.Charge(version.Key, QuotaUsageDelta.Of(replacedBytes, key.Length + value.Length));
@@ -575,7 +609,7 @@ internal sealed class KvState
 
         KvItemSpan replaced = Versions.ItemAt(ReplacedAddress(version));
         _totals.Remove(replaced);
-        _droppedBytes += replaced.Length + KvLimits.VersionOverheadBytes;
+        _droppedBytes += replaced.ChargedBytes + KvLimits.VersionOverheadBytes;
         HasDroppedRevision &= _droppedBytes <= MaxDroppedBytes;
         if (version.IsTombstone)
         {

@@ -5,16 +5,17 @@ namespace RaftStore.Kv.State;
 /// <summary>Sums over a set of versions. Adding or removing a version is O(1), and the order does not matter.</summary>
 internal record struct VersionTotals
 {
-    // The number of superseded versions, the number of tombstones, and the total length of the tombstones' keys.
     private long _superseded;
     private long _tombstones;
-    private long _tombstoneKeyBytes;
+
+    // What the keys and values of the live and of the superseded versions count towards the quota.
     private long _liveBytes;
+    private long _supersededBytes;
 
     /// <summary>The sum of the versions' hashes, modulo 2^128.</summary>
     internal UInt128 HashSum { get; private set; }
 
-    /// <summary>Bytes of keys and values, including the key of each tombstone.</summary>
+    /// <summary>Bytes of keys and uncompressed values, including the key of each tombstone.</summary>
     internal long StoredBytes { get; private set; }
 
     /// <summary>
@@ -27,62 +28,72 @@ internal record struct VersionTotals
 
     internal readonly long Versions => LiveKeys + _superseded + _tombstones;
 
+    /// <summary>
+    /// What keys and values count towards the quota, in bytes. The keys of tombstones are not counted, because they
+    /// take no extra memory.
+    /// </summary>
+    internal readonly long ChargedBytes => _liveBytes + _supersededBytes;
+
     /// <summary>The bytes charged to the quota for live versions.</summary>
     internal readonly long LiveCost => _liveBytes + (LiveKeys * KvLimits.VersionOverheadBytes);
 
-    /// <summary>
-    /// The bytes charged to the quota for non-live versions. The keys of tombstones are not counted, because they take
-    /// no extra memory.
-    /// </summary>
+    /// <summary>The bytes charged to the quota for superseded versions and tombstones.</summary>
     internal readonly long HistoryCost =>
-        StoredBytes
-        - _liveBytes
-        - _tombstoneKeyBytes
-        + (_superseded * KvLimits.VersionOverheadBytes)
-        + (_tombstones * KvLimits.TombstoneBytes);
+        _supersededBytes + (_superseded * KvLimits.VersionOverheadBytes) + (_tombstones * KvLimits.TombstoneBytes);
 
-    /// <summary>Adds a new version of a key to the totals.</summary>
-    /// <param name="replacedBytes">
-    /// The size of the key and value in the version that is replaced; 0 if the key did not exist.
-    /// </param>
-    /// <param name="value">See <see cref="KvItemSpan.HashKeyAndValue"/>.</param>
-    internal void Add(in KvItemSpan version, int replacedBytes, ReadOnlySpan<byte> value = default)
+    /// <summary>Adds a version, which counts as live unless it is a tombstone.</summary>
+    /// <param name="contentHash">Its <see cref="KvItemSpan.HashKeyAndValue"/>, if the caller has that already.</param>
+    internal void Add(in KvItemSpan version, UInt128? contentHash = null)
     {
-        int bytes = version.Length;
-        HashSum = unchecked(HashSum + Hash(version, value));
-        StoredBytes += bytes;
-        if (replacedBytes > 0)
-        {
-            LiveKeys--;
-            _liveBytes -= replacedBytes;
-            _superseded++;
-        }
-
+        HashSum = unchecked(HashSum + Hash(version, contentHash));
+        StoredBytes += version.Length;
         if (version.Stamp.IsTombstone)
         {
             _tombstones++;
-            _tombstoneKeyBytes += bytes;
         }
         else
         {
             LiveKeys++;
-            _liveBytes += bytes;
+            _liveBytes += version.ChargedBytes;
         }
+    }
+
+    /// <summary>Adds the totals of other versions.</summary>
+    internal void Add(in VersionTotals other)
+    {
+        HashSum = unchecked(HashSum + other.HashSum);
+        StoredBytes += other.StoredBytes;
+        Keys += other.Keys;
+        LiveKeys += other.LiveKeys;
+        _superseded += other._superseded;
+        _tombstones += other._tombstones;
+        _liveBytes += other._liveBytes;
+        _supersededBytes += other._supersededBytes;
+    }
+
+    /// <summary>Counts a live version as history, because its key was written again.</summary>
+    internal void Supersede(in KvItemSpan version)
+    {
+        int bytes = version.ChargedBytes;
+        LiveKeys--;
+        _liveBytes -= bytes;
+        _superseded++;
+        _supersededBytes += bytes;
     }
 
     /// <summary>Removes a version that is not live.</summary>
     internal void Remove(in KvItemSpan version)
     {
-        HashSum = unchecked(HashSum - Hash(version, value: []));
+        HashSum = unchecked(HashSum - Hash(version, contentHash: null));
         StoredBytes -= version.Length;
         if (version.Stamp.IsTombstone)
         {
             _tombstones--;
-            _tombstoneKeyBytes -= version.Key.Length;
         }
         else
         {
             _superseded--;
+            _supersededBytes -= version.ChargedBytes;
         }
     }
 
@@ -90,10 +101,12 @@ internal record struct VersionTotals
     /// Hashes a version's replicated data. The hash input packs the key length and the ordinal (the change's position
     /// within its revision) into one integer.
     /// </summary>
-    private static UInt128 Hash(in KvItemSpan version, ReadOnlySpan<byte> value)
+    private static UInt128 Hash(in KvItemSpan version, UInt128? contentHash)
     {
+        contentHash ??= version.HashKeyAndValue();
+        KvInvariant.Check(contentHash is not null, "a compressed value in memory is damaged");
+        UInt128 content = contentHash.Value;
         VersionMetadata stamp = version.Stamp;
-        UInt128 content = version.HashKeyAndValue(value);
         ReadOnlySpan<ulong> parts =
         [
             (ulong)(content >> 64),

@@ -159,7 +159,7 @@ public sealed class KvStore : IDisposable
     /// </summary>
     public IEnumerable<long> FindLeasesInMemory(long fromId) => _state.Leases.FindInMemory(fromId);
 
-    /// <summary>Maximum bytes that keys, values and tables take in a snapshot. Apply thread only.</summary>
+    /// <summary>Maximum bytes that keys, values and tables take in a node's snapshot. Apply thread only.</summary>
     public long SnapshotBytes => KvSnapshotFormat.MaxBytesOf(_state);
 
     /// <summary><see cref="SnapshotBytes"/> when this store was created or loaded.</summary>
@@ -169,6 +169,12 @@ public sealed class KvStore : IDisposable
     /// The work done since this store was created: entries applied, and versions written or dropped. Apply thread only.
     /// </summary>
     public long Steps => _state.Steps;
+
+    /// <summary>
+    /// The length of the compressed values that were decoded to apply entries since this store was created, in bytes.
+    /// Apply thread only.
+    /// </summary>
+    public long DecodedBytes => _state.DecodedBytes;
 
     /// <summary>The mutable state, exposed so that archived changes can be replayed into an offline store.</summary>
     internal KvState State => _state;

@@ -108,6 +108,9 @@ internal sealed class LoopContext
 
     public bool IsLeader => Core.Role == RaftRole.Leader;
 
+    /// <summary>True while an entry waits for its commit. Snapshots are then throttled.</summary>
+    public bool AreWritesWaiting => Core.CommitIndex < Core.LastEntry.Index;
+
     /// <summary>True if this node's spans have a listener.</summary>
     public bool IsTracing => Options.Observer?.Tracing?.HasListeners() == true;
 

@@ -10,8 +10,8 @@ namespace RaftStore.Node.Recovery;
 public sealed record BackupFile(ClusterId Cluster, SnapshotMetadata Metadata, KvSnapshotInfo Facts)
 {
     /// <summary>
-    /// Reads the whole file and verifies every checksum and the state hash, with only one key version in memory at a
-    /// time.
+    /// Reads the whole file and verifies every checksum and the state hash, without holding the store in
+    /// memory.
     /// </summary>
     /// <exception cref="DataDirectoryException">The file is damaged; the message has the offset.</exception>
     /// <exception cref="StorageIoException">The file cannot be read.</exception>
@@ -25,7 +25,7 @@ public sealed record BackupFile(ClusterId Cluster, SnapshotMetadata Metadata, Kv
     /// <param name="progress">Receives the length of each block that was read.</param>
     public static BackupFile Check(SnapshotFileReader reader, string path, Action<int>? progress)
     {
-        KvSnapshotInfo facts = Read(reader, path, progress, checksOnly: true, loader => loader.Check());
+        KvSnapshotInfo facts = Read(reader, path, progress, SnapshotLoadMode.Check, loader => loader.Check());
         if (
             facts.AppliedIndex != reader.Metadata.LastIncluded.Index
             || facts.ClusterTimeMs != reader.Metadata.ClusterTimeMs
@@ -41,7 +41,7 @@ public sealed record BackupFile(ClusterId Cluster, SnapshotMetadata Metadata, Kv
         return new BackupFile(reader.Cluster, reader.Metadata, facts);
     }
 
-    /// <summary>Loads the store from the file.</summary>
+    /// <summary>Loads the store from the file, and compresses its values.</summary>
     /// <exception cref="DataDirectoryException">The file is damaged; the message has the offset.</exception>
     /// <exception cref="StorageIoException">The file cannot be read.</exception>
     public static KvStore Load(IFileSystem files, string path)
@@ -53,17 +53,17 @@ public sealed record BackupFile(ClusterId Cluster, SnapshotMetadata Metadata, Kv
     /// <inheritdoc cref="Load(IFileSystem, string)"/>
     /// <param name="progress">Receives the length of each block that was read.</param>
     public static KvStore Load(SnapshotFileReader reader, string path, Action<int>? progress) =>
-        Read(reader, path, progress, checksOnly: false, KvStore.FromSnapshot);
+        Read(reader, path, progress, SnapshotLoadMode.Restore, KvStore.FromSnapshot);
 
     private static T Read<T>(
         SnapshotFileReader reader,
         string path,
         Action<int>? progress,
-        bool checksOnly,
+        SnapshotLoadMode mode,
         Func<KvSnapshotLoader, T> complete
     )
     {
-        KvSnapshotLoader loader = new(checksOnly) { OldestRules = RulesVersion.OldestRestorable };
+        KvSnapshotLoader loader = new(mode) { OldestRules = RulesVersion.OldestRestorable, Offload = Offload.RunAsync };
         try
         {
             for (ReadOnlyMemory<byte> block = reader.ReadBlock(); !block.IsEmpty; block = reader.ReadBlock())

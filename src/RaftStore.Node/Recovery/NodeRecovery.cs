@@ -194,7 +194,7 @@ public static class NodeRecovery
         Action<RecoveryProgress>? report = null
     )
     {
-        KvSnapshotLoader loader = new();
+        KvSnapshotLoader loader = new() { Offload = Offload.RunAsync };
         long loadedBytes = 0;
         try
         {

@@ -152,7 +152,7 @@ public sealed record RestoredCluster(ClusterId Cluster, string Name, string Peer
         );
         using (SnapshotFileWriter writer = snapshots.Create(metadata))
         {
-            reader.WriteSnapshot(writer);
+            reader.WriteCompressedSnapshot(writer);
             writer.Commit();
         }
 

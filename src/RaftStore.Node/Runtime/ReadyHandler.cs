@@ -77,7 +77,10 @@ internal sealed class ReadyHandler(
 
         foreach (LogFetchRequest fetch in ready.LogFetchRequests)
         {
-            logFetch.Enqueue(fetch, context.Core.Configuration.IsReadReplica(fetch.Follower));
+            if (!snapshots.Dispatcher.TryRefuse(fetch))
+            {
+                logFetch.Enqueue(fetch, context.Core.Configuration.IsReadReplica(fetch.Follower));
+            }
         }
 
         foreach (NodeId peer in ready.SnapshotsWanted)

@@ -117,7 +117,6 @@ public sealed class Replica
     )
     {
         ArgumentOutOfRangeException.ThrowIfZero(command.Length, nameof(command));
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(command.Length, ForwardCodec.MaxCommandBytes, nameof(command));
         if (KvCommand.Check(command.Span) is { } broken)
         {
             // If an invalid command were committed, every node would halt on it, and would halt again after each
@@ -125,8 +124,11 @@ public sealed class Replica
             throw new ArgumentException($"This command cannot be applied: {broken}.", nameof(command));
         }
 
+        long uncompressedBytes = KvCommand.UncompressedLength(command.Span);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(uncompressedBytes, MaxCommandBytes, nameof(command));
         WriteWaiter write = _writePool.Rent();
         write.Command = command;
+        write.UncompressedBytes = uncompressedBytes;
         write.HeldBytes = command.Length;
         write.DeadlineMs = deadlineMs;
         write.ResumeOn = resumeOn;
@@ -476,6 +478,11 @@ public sealed class Replica
                 if (KvCommand.CheckRequest(command.Command.Span) is string fault)
                 {
                     return $"a forwarded command cannot be applied: {fault}";
+                }
+
+                if (KvCommand.UncompressedLength(command.Command.Span) > MaxCommandBytes)
+                {
+                    return "a forwarded command is too long once its values are decoded";
                 }
             }
         }

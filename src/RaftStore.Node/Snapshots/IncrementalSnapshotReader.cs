@@ -5,14 +5,14 @@ namespace RaftStore.Node.Snapshots;
 
 /// <summary>Reads a whole snapshot file into a loader, piece by piece. Snapshot thread only.</summary>
 /// <param name="reader">The file; this object owns it.</param>
-/// <param name="loader">Receives the content.</param>
-/// <param name="pieceBytes">Bytes to read in one step.</param>
-internal sealed class IncrementalSnapshotReader(SnapshotFileReader reader, KvSnapshotLoader loader, int pieceBytes)
+/// <param name="mode">What the loader does with the content.</param>
+/// <param name="pieceBytes">Bytes to read in one step, and to load on one thread.</param>
+internal sealed class IncrementalSnapshotReader(SnapshotFileReader reader, SnapshotLoadMode mode, int pieceBytes)
 {
     /// <summary>Bytes of content read so far.</summary>
     public long DoneBytes { get; private set; }
 
-    public KvSnapshotLoader Loader { get; } = loader;
+    public KvSnapshotLoader Loader { get; } = new(mode) { Offload = Offload.RunAsync, PartBytes = pieceBytes };
 
     /// <summary>Reads the next piece.</summary>
     /// <returns>True at the end, after every checksum in the file has matched.</returns>

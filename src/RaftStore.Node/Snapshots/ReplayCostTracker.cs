@@ -4,7 +4,7 @@ namespace RaftStore.Node.Snapshots;
 
 /// <summary>
 /// Tracks how much work a restart would need to replay the log since the last snapshot, as counted by
-/// <see cref="KvStore.Steps"/>. Event loop only.
+/// <see cref="KvStore.Steps"/> and <see cref="KvStore.DecodedBytes"/>. Event loop only.
 /// </summary>
 /// <param name="sampleIntervalMs">How often the owner calls <see cref="Sample"/>.</param>
 internal sealed class ReplayCostTracker(LoopContext context, long sampleIntervalMs)
@@ -26,6 +26,7 @@ internal sealed class ReplayCostTracker(LoopContext context, long sampleInterval
     private const long BurstPauseMs = 1_000;
 
     private long _savedSteps;
+    private long _savedDecodedBytes;
     private long _sampledSteps;
     private long _burstEndMs = long.MinValue;
 
@@ -34,6 +35,13 @@ internal sealed class ReplayCostTracker(LoopContext context, long sampleInterval
     /// </summary>
     public bool IsSlowToReplay(KvStore store)
     {
+        // A log of values that compress very well is short, but slow to replay. Count them as the quota does.
+        long chargedBytes = (store.DecodedBytes - _savedDecodedBytes) / KvLimits.MaxCompressionRatio;
+        if (chargedBytes > Math.Max(context.Options.SnapshotLogBytes, store.SnapshotBytes))
+        {
+            return true;
+        }
+
         long maxSteps = Math.Max(context.Options.SnapshotSteps, store.VersionCount / 2);
         if (context.NowMs < _burstEndMs)
         {
@@ -54,8 +62,11 @@ internal sealed class ReplayCostTracker(LoopContext context, long sampleInterval
         }
     }
 
-    /// <summary>
-    /// Counts only the work after this many steps, because a snapshot holds the result of the earlier ones.
-    /// </summary>
-    public void CountFrom(long steps) => _savedSteps = steps;
+    /// <summary>Counts only the store's future work, because a snapshot holds the result of the earlier work.</summary>
+    /// <param name="store">Null for a store that is being loaded, which will count its work from 0.</param>
+    public void Restart(KvStore? store)
+    {
+        _savedSteps = store?.Steps ?? 0;
+        _savedDecodedBytes = store?.DecodedBytes ?? 0;
+    }
 }

@@ -38,8 +38,32 @@ internal sealed class SnapshotDispatcher(
         }
     }
 
-    /// <summary>Sends a snapshot to a follower that needs entries that are no longer on disk.</summary>
-    public void Wanted(NodeId peer) => Send(peer, Math.Max(log.BaseIndex, retention.DamagedBeforeIndex));
+    /// <summary>
+    /// Refuses to read a long log from its beginning for a new member. The core then asks for a snapshot instead.
+    /// </summary>
+    /// <returns>False if the entries should be read.</returns>
+    public bool TryRefuse(LogFetchRequest fetch)
+    {
+        if (fetch.NotAfter.Index > 0 || !scheduler.ShouldSkipLog)
+        {
+            return false;
+        }
+
+        context.Inputs.AddEvent(new LogFetchResponse(fetch, Before: null, Batches: [], scheduler.LatestIndex + 1));
+        return true;
+    }
+
+    /// <summary>Sends a snapshot to a follower that cannot get the entries that it needs.</summary>
+    public void Wanted(NodeId peer)
+    {
+        long minIndex = Math.Max(log.BaseIndex, retention.DamagedBeforeIndex);
+        if (scheduler.ShouldSkipLog)
+        {
+            minIndex = Math.Max(minIndex, scheduler.LatestIndex + 1);
+        }
+
+        Send(peer, minIndex);
+    }
 
     /// <summary>
     /// Sends a snapshot to a quarantined member whose log is full, or to a read replica that is out of memory if the
@@ -79,9 +103,7 @@ internal sealed class SnapshotDispatcher(
     {
         if (retention.InTransfer.Count > 0 && response.Term == context.Core.Term)
         {
-            worker.Enqueue(
-                new ChunkAckJob(response, AreWritesWaiting: context.Core.CommitIndex < context.Core.LastEntry.Index)
-            );
+            worker.Enqueue(new ChunkAckJob(response, context.AreWritesWaiting));
         }
     }
 

@@ -34,7 +34,7 @@ internal sealed class SnapshotLoader(SnapshotStore store, int pieceBytes, InputQ
             latest?.Metadata.LastIncluded == job.Metadata.LastIncluded,
             $"the snapshot of {job.Metadata.LastIncluded} is to be loaded, but the newest is that of {latest?.Metadata.LastIncluded}"
         );
-        _reader = new IncrementalSnapshotReader(store.OpenContent(latest!), new KvSnapshotLoader(), pieceBytes);
+        _reader = new IncrementalSnapshotReader(store.OpenContent(latest!), SnapshotLoadMode.Load, pieceBytes);
         _job = job;
         _reportedBytes = 0;
     }

@@ -5,7 +5,7 @@ using RaftStore.Storage.Snapshots;
 namespace RaftStore.Node.Snapshots;
 
 /// <summary>Assembles a snapshot from the leader's chunks, and verifies its checksums and state hash. Verification
-/// holds only one key version in memory at a time. The file gets its final name only after verification, so a corrupt
+/// holds only a few megabytes in memory at a time. The file gets its final name only after verification, so a corrupt
 /// snapshot from the sender can never prevent a restart.
 /// Snapshot thread only.</summary>
 internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, InputQueue inputs)
@@ -110,7 +110,7 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
         {
             _reader = new IncrementalSnapshotReader(
                 store.OpenReceived(last.Snapshot),
-                new KvSnapshotLoader(checksOnly: true),
+                SnapshotLoadMode.Check,
                 pieceBytes
             );
         }

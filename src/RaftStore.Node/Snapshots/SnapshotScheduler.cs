@@ -64,6 +64,18 @@ internal sealed class SnapshotScheduler(
     /// </summary>
     public bool CanProvideCurrent => !HasNewEntries || !IsBackingOff;
 
+    /// <summary>
+    /// True if a member that lacks the whole state should wait for a new snapshot, because the log after the newest one
+    /// is long. That member would write the log twice, since a growing log fills each new segment with zeros first.
+    /// </summary>
+    public bool ShouldSkipLog =>
+        applier.Store is { } store
+        && log.PurgeableBytes > 0
+        && log.LengthBytes > store.SnapshotBytes / 4
+        && HasNewEntries
+        && !IsBackingOff
+        && !log.IsDiskFilling;
+
     public override long DueMs => _dueSinceMs is null && _saving is null ? Never : NextTick;
 
     private bool HasNewEntries => applier.Last.Index > LatestIndex;
@@ -99,8 +111,8 @@ internal sealed class SnapshotScheduler(
         !initialMembers.IsLearner(context.Self) || !ReferenceEquals(context.Core.AppliedConfiguration, initialMembers);
 
     /// <summary>
-    /// The approximate size of the newest snapshot with its values decompressed. The work of writing a snapshot depends
-    /// on this size.
+    /// The approximate size of the newest snapshot, with its values counted as the quota counts them. The work of
+    /// writing a snapshot depends on this size.
     /// </summary>
     private long LatestStateBytes =>
         Math.Max(_disk.LatestBytes, _savedStateBytes ?? applier.Store?.InitialSnapshotBytes ?? 0);
@@ -119,12 +131,10 @@ internal sealed class SnapshotScheduler(
     {
         retention.ReleaseWhenDue(LatestIndex);
 
-        // A snapshot in progress keeps dropped key versions in memory. If memory is short, lift its rate limit.
-        _saving?.Space.IsUrgent = applier.IsMemoryShort && applier.Store!.HasGarbage;
+        _saving?.Space.IsUrgent = MayHurry(_saving);
         if (applier.Store is not { } store)
         {
-            // A snapshot is being loaded, and the loaded store will count its steps from 0.
-            _replayCost.CountFrom(0);
+            _replayCost.Restart(store: null);
             return;
         }
 
@@ -216,6 +226,20 @@ internal sealed class SnapshotScheduler(
     }
 
     /// <summary>
+    /// True to lift the rate limit of the snapshot in progress: it keeps dropped key versions in memory that is short,
+    /// or a member waits for it while no write does.
+    /// </summary>
+    private bool MayHurry(SaveSnapshotJob saving)
+    {
+        if (applier.IsMemoryShort && applier.Store!.HasGarbage)
+        {
+            return true;
+        }
+
+        return retention.InTransfer.ContainsValue(saving.Metadata.LastIncluded.Index) && !context.AreWritesWaiting;
+    }
+
+    /// <summary>
     /// True if a snapshot would now cover all files with an old encryption key. It may have the same last entry as the
     /// newest snapshot.
     /// </summary>
@@ -244,7 +268,9 @@ internal sealed class SnapshotScheduler(
             return 0;
         }
 
-        long durationMs = store.SnapshotBytes * 1000 / context.Options.SnapshotBytesPerSecond;
+        // The rate counts the values uncompressed.
+        long savedBytes = store.Current.UncompressedBytes - store.Current.UsedBytes;
+        long durationMs = (store.SnapshotBytes + savedBytes) * 1000 / context.Options.SnapshotBytesPerSecond;
         if (durationMs < MinStaggerMs)
         {
             return 0;
@@ -358,7 +384,7 @@ internal sealed class SnapshotScheduler(
         }
 
         _triedBytes = applier.Store!.SnapshotBytes;
-        _replayCost.CountFrom(applier.Store.Steps);
+        _replayCost.Restart(applier.Store);
         _saving = new SaveSnapshotJob(captured.Reader, captured.Metadata, _disk.SpaceFor(_triedBytes));
         worker.Enqueue(_saving);
     }

@@ -23,10 +23,7 @@ internal sealed class SnapshotSpaceEstimator(long stateBytes, long givenBackByte
         set => Volatile.Write(ref _writtenBytes, value);
     }
 
-    /// <summary>
-    /// True to write the snapshot without a rate limit. The event loop sets this flag when memory is low, because an
-    /// unfinished snapshot keeps old key versions in memory.
-    /// </summary>
+    /// <summary>True to write the snapshot without a rate limit. Set by the event loop.</summary>
     public bool IsUrgent
     {
         get => Volatile.Read(ref field);

@@ -28,6 +28,9 @@ internal sealed class WriteWaiter(WaiterPool<WriteWaiter> pool) : PooledCompleti
 {
     public ReadOnlyMemory<byte> Command { get; set; }
 
+    /// <summary>The <see cref="KvCommand.UncompressedLength"/> of the command, in bytes.</summary>
+    public long UncompressedBytes { get; set; }
+
     /// <summary>Bytes that count against the input queue's limit; 0 once they are released.</summary>
     public long HeldBytes { get; set; }
 
@@ -77,6 +80,7 @@ internal sealed class WriteWaiter(WaiterPool<WriteWaiter> pool) : PooledCompleti
     protected override void Recycle()
     {
         Command = default;
+        UncompressedBytes = 0;
         HeldBytes = 0;
         Origin = NodeId.None;
         OriginId = 0;

@@ -123,6 +123,7 @@ internal sealed class ForwardHandler(
     {
         WriteWaiter write = pool.Rent();
         write.Command = command.Command;
+        write.UncompressedBytes = KvCommand.UncompressedLength(command.Command.Span);
         write.HeldBytes = command.Command.Length;
         write.Origin = request.From;
         write.OriginId = command.Id;

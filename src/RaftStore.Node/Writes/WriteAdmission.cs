@@ -9,6 +9,11 @@ namespace RaftStore.Node.Writes;
 /// </summary>
 internal sealed class WriteAdmission(LoopContext context, LogState log)
 {
+    // The core counts entries as they are in the log, but the work of applying them depends on their uncompressed size.
+    // These are the differences of the unapplied entries, and their sum.
+    private readonly Queue<(long Index, long Bytes)> _savings = new();
+    private long _savedBytes;
+
     // For the current proposal: the bytes that it may still add, the log space that it needs so far, and whether it is
     // still empty.
     private long _bytesLeft;
@@ -18,13 +23,31 @@ internal sealed class WriteAdmission(LoopContext context, LogState log)
     /// <summary>Starts a new proposal.</summary>
     public void Begin()
     {
+        // Entries that another leader has replaced are never applied, but then the log runs empty.
+        RaftNode core = context.Core;
+        while (_savings.Count > 0 && (_savings.Peek().Index <= core.AppliedIndex || core.UnappliedBytes == 0))
+        {
+            _savedBytes -= _savings.Dequeue().Bytes;
+        }
+
         // Limit the unwritten bytes as well as the unapplied bytes. Entries commit once a majority has them, so a
         // leader with a slow disk can apply entries that it has not written yet. PendingBytes is halved because it
         // counts each large log record at twice its size.
-        _bytesLeft =
-            context.Options.Raft.MaxUnappliedBytes - Math.Max(context.Core.UnappliedBytes, log.PendingBytes / 2);
+        long usedBytes = Math.Max(core.UnappliedBytes + _savedBytes, log.PendingBytes / 2);
+        _bytesLeft = context.Options.Raft.MaxUnappliedBytes - usedBytes;
         _logCost = 0;
         _isFirst = true;
+    }
+
+    /// <summary>Records that an admitted write is in the log at the given index.</summary>
+    public void Proposed(WriteWaiter write, long index)
+    {
+        long savedBytes = write.UncompressedBytes - write.Command.Length;
+        if (savedBytes > 0)
+        {
+            _savings.Enqueue((index, savedBytes));
+            _savedBytes += savedBytes;
+        }
     }
 
     /// <summary>Reserves capacity for one more write.</summary>
@@ -42,11 +65,12 @@ internal sealed class WriteAdmission(LoopContext context, LogState log)
             return RefusalReason.LowOnMemory;
         }
 
-        long bytes =
-            write.Command.Length + EntryBatch.EntryHeaderBytes + (write.RecordsOrigin ? EntryOrigin.LengthBytes : 0);
+        long headerBytes = EntryBatch.EntryHeaderBytes + (write.RecordsOrigin ? EntryOrigin.LengthBytes : 0);
+        long bytes = headerBytes + write.Command.Length;
+        long uncompressedBytes = headerBytes + write.UncompressedBytes;
 
         // A write above the limit is admitted only if nothing else is pending.
-        if (bytes > _bytesLeft && (context.Core.UnappliedBytes > 0 || !log.IsIdle || !_isFirst))
+        if (uncompressedBytes > _bytesLeft && (context.Core.UnappliedBytes > 0 || !log.IsIdle || !_isFirst))
         {
             return RefusalReason.Overloaded;
         }
@@ -85,7 +109,7 @@ internal sealed class WriteAdmission(LoopContext context, LogState log)
             return null;
         }
 
-        _bytesLeft -= bytes;
+        _bytesLeft -= uncompressedBytes;
         _logCost = costWithIt;
         _isFirst = false;
         return RefusalReason.None;

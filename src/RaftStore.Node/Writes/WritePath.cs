@@ -260,13 +260,20 @@ internal sealed class WritePath : LoopComponent
         _candidates.Clear();
     }
 
-    // Start a new batch after a command that may be slow to apply. The store publishes writes and reclaims memory only
-    // at the end of a batch.
+    // The store publishes writes and reclaims memory only at the end of a batch. So start a new batch after a command
+    // that may be slow to apply, and before one that would make the batch too long once its values are decoded.
     private int CountForOneProposal(int first)
     {
         int last = first;
+        long bytes = _candidates[first].UncompressedBytes;
         while (last < _candidates.Count - 1 && !KvCommand.MayBeExpensive(_payloads[last].Span))
         {
+            bytes += _candidates[last + 1].UncompressedBytes;
+            if (bytes > EntryBatch.SealBytes)
+            {
+                break;
+            }
+
             last++;
         }
 
@@ -344,6 +351,7 @@ internal sealed class WritePath : LoopComponent
                 _context.Counters.ForwardedWritesServed += write.IsLocal ? 0 : 1;
                 _context.ReleaseBytes(write);
                 write.Term = result.Term;
+                _admission.Proposed(write, result.FirstIndex + index);
                 _proposed.Add(result.FirstIndex + index, write);
                 if (write.Trace is { } trace)
                 {

@@ -510,7 +510,7 @@ internal sealed class BackupScheduler
             _expectedBackup = (newest, NowMs);
         }
 
-        long uploadMs = (_host.StartedReplica.View?.UsedBytes ?? 0) * 1000 / _settings.BackupBytesPerSecond;
+        long uploadMs = (_host.StartedReplica.View?.UncompressedBytes ?? 0) * 1000 / _settings.BackupBytesPerSecond;
         return isDue && (_isLeader || NowMs >= _expectedBackup?.SinceMs + GraceMs + (UploadTimeFactor * uploadMs));
     }
 

@@ -290,7 +290,7 @@ internal sealed class BackupWriter(
         KvView view = captured.View;
         ArchiveFile file = new(host.Cluster, view.Revision, Now, After: null, archive.KeyId);
         IReadOnlyCollection<ArchiveFile> lost = Manifest.Lost;
-        CheckSpace(view, view.UsedBytes);
+        CheckSpace(view, view.UncompressedBytes);
         if (CanArchive)
         {
             // Archive the pending changes before taking the backup. Once a new backup exists, changes from before its

@@ -155,6 +155,10 @@ internal static class OutcomeMapper
                 ProblemType.NotANumber,
                 "The value is not a decimal 64-bit integer. Put a number, or delete the key."
             ),
+            KvStatus.DamagedValue => new Problem(
+                ProblemType.Internal,
+                "The value was damaged on this node before it was replicated. Nothing was done. Use another node, and check this machine's memory."
+            ),
             KvStatus.Overflow => new Problem(
                 ProblemType.Overflow,
                 "The sum does not fit into a 64-bit integer. Nothing was done."

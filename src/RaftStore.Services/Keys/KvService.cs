@@ -141,7 +141,7 @@ internal sealed class KvService(
         ReadOnlyMemory<byte> encoded = command.Encode();
         bool isRange = typeof(TCommand) == typeof(DeleteRangeCommand);
         long longSeats = isRange ? RequestCost.RangeSeats : call.ExtraSeats;
-        long seats = RequestCost.Estimate(encoded.Length) + longSeats;
+        long seats = RequestCost.Estimate(KvCommand.UncompressedLength(encoded.Span)) + longSeats;
         if (longSeats > 0)
         {
             return ProposeLongAsync(call, encoded, seats, hasValues: false);
@@ -191,9 +191,10 @@ internal sealed class KvService(
         }
 
         ReadOnlyMemory<byte> command = transaction.Encode();
+        long bytes = KvCommand.UncompressedLength(command.Span);
 
         // Above the hard limit for values, every byte counts, so that the command still fits into a log entry.
-        int countedBytes = command.Length - (command.Length <= HardLimits.MaxValueBytes ? uncountedBytes : 0);
+        long countedBytes = bytes - (bytes <= HardLimits.MaxValueBytes ? uncountedBytes : 0);
         if (await CheckTransactionAsync(countedBytes) is { } tooLong)
         {
             return new ChangeOutcome(default, tooLong);
@@ -204,7 +205,7 @@ internal sealed class KvService(
         {
             call.Audit?.NoteLeases(transaction);
             using KvReader? before = Replica.OpenReader();
-            long seats = RequestCost.Estimate(transaction, command.Length);
+            long seats = RequestCost.Estimate(transaction, bytes);
             bool hasValues = transaction.ValueBytes > 0;
             ChangeOutcome written =
                 transaction.Ranges > 0
@@ -573,7 +574,7 @@ internal sealed class KvService(
                 }
             }
 
-            if (command.Length > Replica.MaxCommandBytes)
+            if (KvCommand.UncompressedLength(command.Span) > Replica.MaxCommandBytes)
             {
                 return new ChangeOutcome(
                     default,

@@ -21,11 +21,11 @@ internal static class RequestCost
     public const int CostPerSeat = 16;
 
     /// <summary>Estimates the cost of a command without a range, before it is proposed.</summary>
-    /// <param name="bytes">The length of the encoded command.</param>
-    public static long Estimate(int bytes) => 1 + (bytes / BytesPerSeat);
+    /// <param name="bytes">The length of the encoded command, with its values uncompressed.</param>
+    public static long Estimate(long bytes) => 1 + (bytes / BytesPerSeat);
 
     /// <summary>Estimates the cost of a transaction, apart from the keys in its ranges.</summary>
-    public static long Estimate(KvTransaction transaction, int bytes) =>
+    public static long Estimate(KvTransaction transaction, long bytes) =>
         Math.Max(1, transaction.Parts + ((long)transaction.Ranges * RangeSeats)) + (bytes / BytesPerSeat);
 
     /// <summary>Converts the metered cost of a write, <see cref="KvResult.Cost"/>, into seats.</summary>

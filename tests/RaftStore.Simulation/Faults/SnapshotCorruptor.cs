@@ -75,10 +75,7 @@ internal static class SnapshotCorruptor
         foreach (SnapshotValueLocation place in places)
         {
             byte[] keyAndValue = [.. place.Key.Span, .. content.AsSpan(place.ValueOffset, place.ValueBytes)];
-            totals.Add(
-                new KvItemSpan(keyAndValue, place.Key.Length, place.Stamp, place.IsCompressed),
-                replacedBytes: 0
-            );
+            totals.Add(new KvItemSpan(keyAndValue, place.Key.Length, place.Stamp, place.IsCompressed));
         }
 
         // The header ends with the state's hash.

@@ -25,6 +25,7 @@ internal sealed class ClusterInvariants
     private readonly ConfigurationInvariants _configurations;
     private readonly Dictionary<long, NodeId> _leaders = [];
     private readonly Dictionary<long, UInt128> _hashes = [];
+    private readonly Dictionary<long, long> _usedBytes = [];
     private readonly Dictionary<NodeId, ObservedStatus> _last = [];
     private readonly Dictionary<NodeId, (long Taken, long Installed, DamagedSnapshot? Damaged)> _snapshots = [];
 
@@ -352,6 +353,13 @@ internal sealed class ClusterInvariants
         {
             return;
         }
+
+        // The hash does not cover how the values are compressed, but the quota depends on that.
+        _usedBytes.TryAdd(index, view.UsedBytes);
+        SimAssert.That(
+            _usedBytes[index] == view.UsedBytes,
+            $"{id} counts {view.UsedBytes} bytes at index {index}, but another node had {_usedBytes[index]}"
+        );
 
         UInt128 hash = view.Summary.Hash();
         if (_hashes.TryAdd(index, hash))

@@ -153,7 +153,9 @@ internal sealed class ModelStore(CoverageCounters coverage)
             DropOwnLease(was);
         }
 
-        return Result(version: Keys.Put(put.Key, put.KeepsValue ? was.Value.Span : put.Value, lease));
+        byte[] value = new byte[put.Value.Length];
+        put.Value.CopyTo(value);
+        return Result(version: Keys.Put(put.Key, put.KeepsValue ? was.Value.Span : value, lease));
     }
 
     private ModelResult Delete(KvRange range)

@@ -347,7 +347,7 @@ public sealed class KvCommandTests
         static byte[] Put(byte[] sample)
         {
             PutCommand put = Read<PutCommand>(sample);
-            return PutCommand.Encode(put.Key, put.Value, put.Condition, put.WantsPrevious, put.Lease);
+            return PutCommand.EncodeStored(put.Key, put.Value, put.Condition, put.WantsPrevious, put.Lease);
         }
 
         static byte[] Delete(byte[] sample)

@@ -5,16 +5,16 @@ using RaftStore.Kv.Tests.Support;
 
 namespace RaftStore.Kv.Tests.Mvcc;
 
-/// <summary>Compression saves memory, and changes nothing that a client or another node can see.</summary>
+/// <summary>Compression saves memory, and readers still see the values themselves.</summary>
 public sealed class ValueCompressionTests
 {
     private const int Keys = 200;
 
     [Theory]
-    [InlineData(ValueCompression.MinValueBytes - 1, true, false)]
-    [InlineData(ValueCompression.MinValueBytes, true, true)]
-    [InlineData(ValueCompression.MaxValueBytes, true, true)]
-    [InlineData(ValueCompression.MaxValueBytes + 1, true, false)]
+    [InlineData(StoredValue.MinCompressedLength - 1, true, false)]
+    [InlineData(StoredValue.MinCompressedLength, true, true)]
+    [InlineData(StoredValue.MaxCompressedLength, true, true)]
+    [InlineData(StoredValue.MaxCompressedLength + 1, true, false)]
     [InlineData(2000, false, false)]
     public void Values_OfEachKind_AreReadAndCountedAsTheyWerePut(int length, bool isRepetitive, bool isCompressed)
     {
@@ -72,20 +72,54 @@ public sealed class ValueCompressionTests
     [Fact]
     public void Holds_ShortOperand_DoesNotCopyTheValue()
     {
-        KvItemSpan item = Compressed(new byte[ValueCompression.MaxValueBytes]);
+        KvItemSpan item = Compressed(new byte[StoredValue.MaxCompressedLength]);
         KvCompare compare = KvCompare.OfValue("k"u8.ToArray(), KvCompareOperator.NotEqual, "x"u8.ToArray());
         Assert.True(compare.Holds(item));
         long before = GC.GetAllocatedBytesForCurrentThread();
 
         Assert.True(compare.Holds(item));
 
-        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, ValueCompression.MaxValueBytes / 2);
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, StoredValue.MaxCompressedLength / 2);
+    }
+
+    // A block that passes must give every node the same value, or their states would not match their hashes.
+    [Fact]
+    public void Block_AnyByteChanged_FailsOrAlwaysDecodesAlike()
+    {
+        Random random = new(1);
+        byte[] value = Bytes.Of(
+            string.Concat(Enumerable.Range(0, 40).Select(i => $"item {random.Next(50)} of list {i % 3},"))
+        );
+        byte[] intact = StoredValue.Compress(value, new byte[value.Length]).Bytes.ToArray();
+        int decoded = 0;
+        for (int at = sizeof(int); at < intact.Length; at++)
+        {
+            foreach (byte replacement in (byte[])[0, 1, 15, 16, 240, 255, (byte)random.Next(256)])
+            {
+                byte[] block = [.. intact];
+                block[at] = replacement;
+                StoredValue changed = new(block, isCompressed: true);
+                if (changed.HashWithKey([]) is not { } hash)
+                {
+                    continue;
+                }
+
+                decoded++;
+                byte[] copy = Bytes.Random(random, value.Length, value.Length);
+                changed.CopyTo(copy);
+                Assert.Equal(hash, Hash128.Of(copy));
+                Assert.Equal(0, changed.CompareTo(copy));
+                Assert.Equal(1, changed.CompareTo(copy.AsSpan(0, random.Next(copy.Length))));
+            }
+        }
+
+        Assert.InRange(decoded, intact.Length, 6 * intact.Length);
     }
 
     private static KvItemSpan Compressed(byte[] value)
     {
-        byte[] stored = [(byte)'k', .. ValueCompression.Compress(value, new byte[value.Length])];
-        Assert.True(stored.Length > 1);
+        byte[] stored = [(byte)'k', .. StoredValue.Compress(value, new byte[value.Length]).Bytes];
+        Assert.InRange(stored.Length, 2, value.Length);
         return new KvItemSpan(stored, 1, new VersionMetadata(2, 2, 1, 0, 0), isCompressed: true);
     }
 }

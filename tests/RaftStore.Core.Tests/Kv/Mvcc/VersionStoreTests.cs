@@ -186,7 +186,7 @@ public sealed class VersionStoreTests : IDisposable
             ClusterTimeMs: _revision * 1000,
             _ordinal++
         );
-        _store.Append(was, Encode(key), Encode(value ?? ""), stamp);
+        _store.Append(was, Encode(key), new StoredValue(Encode(value ?? "")), stamp);
         _changes.Add(new Change(key, value, stamp));
     }
 

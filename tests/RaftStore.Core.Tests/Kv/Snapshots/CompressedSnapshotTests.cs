@@ -1,7 +1,6 @@
-using System.Buffers;
 using System.Buffers.Binary;
 using RaftStore.Kv.Commands;
-using RaftStore.Kv.Reads;
+using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.Snapshots;
 using RaftStore.Kv.Store;
 using RaftStore.Kv.Tests.Support;
@@ -47,6 +46,41 @@ public sealed class CompressedSnapshotTests
     }
 
     [Fact]
+    public void Load_ValueThatAnotherBuildLeftUncompressed_CountsTheSame()
+    {
+        using KvStore store = new();
+        store.Apply(1, 0, PutCommand.EncodeStored("k"u8, new StoredValue(new byte[4000])));
+        store.Publish();
+
+        using KvStore loaded = Load(WriteCompressed(store));
+
+        Assert.Equal(store.Current.UsedBytes, loaded.Current.UsedBytes);
+        Assert.InRange(loaded.Current.UsedBytes, 4000, 5000);
+    }
+
+    [Fact]
+    public void Restore_BackupOfAFullStore_FitsAndHasTheSameHash()
+    {
+        using KvStore store = Bytes.Store(KvLimits.Default with { QuotaBytes = 256 << 10 });
+        Random random = new(1);
+        KvStatus status = KvStatus.Done;
+        for (int index = 1; status == KvStatus.Done; index++)
+        {
+            byte[] value = [.. Bytes.Random(random, 0, 2000), .. new byte[3000]];
+            status = store.Apply(index, 0, PutCommand.Encode(Bytes.Numbered("k", index), value)).Status;
+        }
+
+        store.Publish();
+        byte[] backup = Write(store.Current);
+
+        using KvStore restored = Load(backup, SnapshotLoadMode.Restore);
+
+        Assert.InRange(backup.Length, 2 * (256 << 10), store.Current.UncompressedBytes);
+        Assert.Equal(store.Current.UsedBytes, restored.Current.UsedBytes);
+        Assert.Equal(store.Current.Hash, restored.Current.Hash);
+    }
+
+    [Fact]
     public void Load_AnyBitChanged_IsRefusedOrHarmless()
     {
         KvStore store = OneValue();
@@ -80,7 +114,7 @@ public sealed class CompressedSnapshotTests
         byte[] bytes = WriteCompressed(OneValue());
         BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(bytes.Length - (GoldenValue.Length / 2)), length);
 
-        Assert.Throws<FormatException>(() => new KvSnapshotLoader(checksOnly: true).Add(bytes));
+        Assert.Throws<FormatException>(() => new KvSnapshotLoader(SnapshotLoadMode.Check).Add(bytes));
     }
 
     [Fact]
@@ -105,13 +139,5 @@ public sealed class CompressedSnapshotTests
         store.Apply(1, 0, PutCommand.Encode("k"u8, Bytes.Of(new string('x', 400))));
         store.Publish();
         return store;
-    }
-
-    private static byte[] WriteCompressed(KvStore store)
-    {
-        ArrayBufferWriter<byte> target = new();
-        using KvReader reader = store.OpenReader()!;
-        reader.WriteCompressedSnapshot(target);
-        return target.WrittenSpan.ToArray();
     }
 }

@@ -400,7 +400,7 @@ public sealed class KvSnapshotTests
 
     private static KvSnapshotInfo CheckOnly(byte[] bytes)
     {
-        KvSnapshotLoader loader = new(checksOnly: true);
+        KvSnapshotLoader loader = new(SnapshotLoadMode.Check);
         loader.Add(bytes);
         return loader.Check();
     }

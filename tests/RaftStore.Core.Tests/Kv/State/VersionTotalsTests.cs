@@ -60,10 +60,12 @@ public sealed class VersionTotalsTests
         KvItemSpan second = new("a22"u8, 1, new VersionMetadata(1, 2, 2, 0, 0));
         KvItemSpan tombstone = new("a"u8, 1, new VersionMetadata(0, 3, 0, 0, 0));
         VersionTotals totals = default;
-        totals.Add(first, replacedBytes: 0);
-        totals.Add(second, replacedBytes: 2);
+        totals.Add(first);
+        totals.Add(second);
+        totals.Supersede(first);
         Assert.Equal((3 + 80, 2 + 80), (totals.LiveCost, totals.HistoryCost));
-        totals.Add(tombstone, replacedBytes: 3);
+        totals.Add(tombstone);
+        totals.Supersede(second);
         Assert.Equal((0, 5 + 160 + 48), (totals.LiveCost, totals.HistoryCost));
         totals.Remove(tombstone);
         totals.Remove(first);
@@ -74,7 +76,7 @@ public sealed class VersionTotalsTests
     private static UInt128 Hash(string keyAndValue, int keyBytes, VersionMetadata stamp)
     {
         VersionTotals totals = default;
-        totals.Add(new KvItemSpan(Encoding.ASCII.GetBytes(keyAndValue), keyBytes, stamp), replacedBytes: 0);
+        totals.Add(new KvItemSpan(Encoding.ASCII.GetBytes(keyAndValue), keyBytes, stamp));
         return totals.HashSum;
     }
 }

@@ -15,15 +15,24 @@ internal static class SnapshotBytes
         return target.WrittenSpan.ToArray();
     }
 
-    internal static KvStore Load(ReadOnlySpan<byte> bytes)
+    /// <summary>A node's own snapshot.</summary>
+    internal static byte[] WriteCompressed(KvStore store)
     {
-        KvSnapshotLoader loader = new();
+        ArrayBufferWriter<byte> target = new();
+        using KvReader reader = store.OpenReader()!;
+        reader.WriteCompressedSnapshot(target);
+        return target.WrittenSpan.ToArray();
+    }
+
+    internal static KvStore Load(ReadOnlySpan<byte> bytes, SnapshotLoadMode mode = SnapshotLoadMode.Load)
+    {
+        KvSnapshotLoader loader = new(mode);
         loader.Add(bytes);
         return KvStore.FromSnapshot(loader);
     }
 
     /// <summary>A copy of a store, as a node has it after loading a snapshot.</summary>
-    internal static KvStore Reload(KvStore store) => Load(Write(store.Current));
+    internal static KvStore Reload(KvStore store) => Load(WriteCompressed(store));
 
     internal static void AssertSame(KvView expected, KvView actual)
     {

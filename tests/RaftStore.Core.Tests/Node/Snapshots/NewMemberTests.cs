@@ -20,6 +20,33 @@ public sealed class NewMemberTests
         Assert.Equal(1, empty.Replica.Counters.SnapshotsRefused);
     }
 
+    // With the lower limit, the leader has an older snapshot. With the higher one it has only its log.
+    [Theory]
+    [InlineData(512 << 10)]
+    [InlineData(8 << 20)]
+    public void Member_BehindALongLog_GetsTheWholeStoreAsOneSnapshot(long snapshotLogBytes)
+    {
+        ReplicaCluster cluster = new(
+            3,
+            options => NodeSnapshotTests.Small(options) with { SnapshotLogBytes = snapshotLogBytes },
+            segmentBytes: 64 << 10
+        )
+        {
+            Filter = (_, to, _, _) => to.Value != 3,
+        };
+        TestNode leader = cluster.RunUntilLeader();
+        NodeSnapshotTests.Fill(cluster, leader, 220);
+        long lastIndex = leader.Status.AppliedIndex;
+        Assert.InRange(leader.Status.SnapshotIndex, 0, lastIndex - 64);
+
+        cluster.Filter = null;
+        cluster.RunUntilCaughtUp(cluster[3]);
+
+        Assert.Equal(1, cluster[3].Replica.Counters.SnapshotsInstalled);
+        Assert.InRange(cluster[3].Status.SnapshotIndex, lastIndex, long.MaxValue);
+        cluster.AssertHasLeadersState(cluster[3]);
+    }
+
     [Fact]
     public void Snapshot_AnotherArrivesMidway_OnlyThatIsLoaded()
     {

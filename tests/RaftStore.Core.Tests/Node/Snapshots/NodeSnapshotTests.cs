@@ -1,4 +1,5 @@
 using RaftStore.Kv;
+using RaftStore.Kv.Commands;
 using RaftStore.Node.Tests.Harness;
 using RaftStore.Raft;
 using RaftStore.Storage.Snapshots;
@@ -58,17 +59,20 @@ public sealed class NodeSnapshotTests
     }
 
     [Fact]
-    public void Snapshot_OfCompressedValues_IsShortButNotTakenMoreOften()
+    public void Log_ShortButSlowToDecode_IsReplacedByAShortSnapshot()
     {
         ReplicaCluster cluster = new(1, Small, segmentBytes: 64 << 10);
         TestNode node = cluster.RunUntilLeader();
-        for (int i = 0; i < 400; i++)
+        for (int i = 0; i < 100; i++)
         {
-            cluster.Commit(node, $"k{i}", new string('x', 4096));
+            cluster.Commit(node, "k", new string('x', 8192));
+            cluster.Await(
+                node.Replica.WriteAsync(CompactCommand.Encode(node.Replica.View!.Revision), cluster.NowMs + 1000)
+            );
         }
 
-        // The state doubles between two snapshots. Going by the files' lengths, there would be a dozen.
-        Assert.InRange(node.Replica.Counters.SnapshotsTaken, 3, 5);
+        // The log has about 40 KiB, but a quarter of its values' length is 200 KiB.
+        Assert.Equal(1, node.Replica.Counters.SnapshotsTaken);
         Assert.InRange(
             SnapshotStore
                 .OpenReadOnly(node.Disk, "data/snapshots", ReplicaCluster.ClusterId)

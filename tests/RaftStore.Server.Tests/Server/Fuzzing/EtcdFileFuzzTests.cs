@@ -86,7 +86,7 @@ public sealed class EtcdFileFuzzTests
         try
         {
             using KvStore store = Read(file);
-            (ArrayBufferWriter<byte> snapshot, KvSnapshotLoader loader) = (new(), new(checksOnly: true));
+            (ArrayBufferWriter<byte> snapshot, KvSnapshotLoader loader) = (new(), new(SnapshotLoadMode.Check));
             store.Current.WriteSnapshot(snapshot);
             loader.Add(snapshot.WrittenSpan);
             return $"{loader.Check().Keys} keys";
