@@ -88,9 +88,11 @@ public sealed class KvTransaction(IReadOnlyList<KvCompare> compares, KvOperation
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> Encode()
     {
-        byte[] command = new byte[
-            HeaderBytes + compares.Sum(compare => compare.EncodedBytes) + success.EncodedBytes + failure.EncodedBytes
-        ];
+        int operationsAt = HeaderBytes + compares.Sum(compare => compare.EncodedBytes);
+        byte[] command = GC.AllocateUninitializedArray<byte>(
+            operationsAt + success.EncodedBytes + failure.EncodedBytes
+        );
+        command.AsSpan(0, operationsAt).Clear();
         CommandLayout.WriteStart(command, Kind);
         BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(4), compares.Count);
         BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(8), success.Count);

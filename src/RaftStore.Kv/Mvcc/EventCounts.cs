@@ -37,9 +37,17 @@ internal sealed class EventCounts
     /// <summary>The number of events before the given one. Valid after <see cref="Accumulate"/>.</summary>
     internal long PositionOf(ChangeId id) => (long)CountOf(id.Revision) + id.Ordinal;
 
-    private ref int CountOf(long revision)
+    private ref int CountOf(long revision) => ref PageOf(revision / PageRevisions)[revision % PageRevisions];
+
+    private int[] PageOf(long number)
     {
-        long number = revision / PageRevisions;
+        // Usually there is no gap, so the page's number tells where it is.
+        long guess = _numbers.Count == 0 ? -1 : number - _numbers[0];
+        if (guess >= 0 && guess < _numbers.Count && _numbers[(int)guess] == number)
+        {
+            return _pages[(int)guess];
+        }
+
         int position = _numbers.BinarySearch(number);
         if (position < 0)
         {
@@ -48,6 +56,6 @@ internal sealed class EventCounts
             _pages.Insert(position, new int[PageRevisions]);
         }
 
-        return ref _pages[position][revision % PageRevisions];
+        return _pages[position];
     }
 }

@@ -292,12 +292,19 @@ internal sealed class VersionStore : IDisposable
             }
 
             long position = history.PositionOf(id);
-            if (position >= eventCount || Events[position] != NoAddress)
+            if (position < eventCount)
+            {
+                Events[position] = at.Slot.Address;
+            }
+        }
+
+        // A wrong ordinal leaves a position empty. Looking for it here spares the loop above a cache miss for each event.
+        for (long position = 0; position < eventCount; position++)
+        {
+            if (Events[position] == NoAddress)
             {
                 return false;
             }
-
-            Events[position] = at.Slot.Address;
         }
 
         return true;

@@ -26,7 +26,6 @@ public sealed class KvSnapshotLoader
 
     // Holds each kind of header in turn.
     private readonly byte[] _headerBuffer = new byte[KvSnapshotFormat.HeaderBytes];
-    private readonly SnapshotLoadMode _mode;
 
     // The current key, and the previous one, to check the order.
     private readonly byte[] _key = new byte[HardLimits.MaxKeyBytes];
@@ -68,7 +67,7 @@ public sealed class KvSnapshotLoader
     public KvSnapshotLoader(SnapshotLoadMode mode = SnapshotLoadMode.Load)
     {
         _target = _headerBuffer;
-        _mode = mode;
+        Mode = mode;
     }
 
     private enum SnapshotSection
@@ -84,6 +83,9 @@ public sealed class KvSnapshotLoader
         End,
         Refused,
     }
+
+    /// <summary>What this loader does with the versions.</summary>
+    public SnapshotLoadMode Mode { get; }
 
     /// <summary>
     /// The oldest rules version to accept. Lower it only for a restore: a store of older rules cannot serve before
@@ -176,7 +178,7 @@ public sealed class KvSnapshotLoader
     /// <exception cref="FormatException">The snapshot is incomplete, or does not match its own state hash.</exception>
     internal KvState Complete()
     {
-        KvInvariant.Check(_mode != SnapshotLoadMode.Check, "a loader that only checks was asked for its store");
+        KvInvariant.Check(Mode != SnapshotLoadMode.Check, "a loader that only checks was asked for its store");
         Check();
         KvState state = _state!;
         state.Restore(_header!, _totals, _history);
@@ -227,7 +229,7 @@ public sealed class KvSnapshotLoader
 
         // The rules start out unset, because the snapshot's own table restores them.
         _state = new KvState(KvLimits.Default) { Rules = RulesVersion.None };
-        _parts = new SnapshotPartQueue(_state.Versions, _mode, PartBytes, Offload);
+        _parts = new SnapshotPartQueue(_state.Versions, Mode, PartBytes, Offload);
         _keysLeft = _header.EntryCount;
         ExpectTableOrKey();
     }
@@ -306,7 +308,7 @@ public sealed class KvSnapshotLoader
         VersionMetadata previous = _stamp;
         _stamp = KvSnapshotFormat.ReadVersionHeader(_headerBuffer, out int valueBytes);
         CheckFollows(previous);
-        if (_stamp.ModRevision > _header!.DroppedRevision && _mode != SnapshotLoadMode.Check)
+        if (_stamp.ModRevision > _header!.DroppedRevision && Mode != SnapshotLoadMode.Check)
         {
             _history.Add(_stamp.ModRevision);
         }
@@ -361,7 +363,7 @@ public sealed class KvSnapshotLoader
 
         // This was the key's newest version. If it is live, Reindex attaches the key to its lease and its lock.
         if (
-            _mode != SnapshotLoadMode.Check
+            Mode != SnapshotLoadMode.Check
             && !_stamp.IsTombstone
             && !_state!.Reindex(_key.AsSpan(0, _keyBytes), before: default, _stamp)
         )

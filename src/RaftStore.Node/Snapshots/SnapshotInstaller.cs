@@ -26,7 +26,8 @@ internal sealed class SnapshotInstaller(
     }
 
     /// <summary>Handles a snapshot chunk that the Raft core has accepted.</summary>
-    public void Handle(InstallSnapshot chunk) => worker.Enqueue(new StoreChunkJob(chunk));
+    public void Handle(InstallSnapshot chunk) =>
+        worker.Enqueue(new StoreChunkJob(chunk, IsNewMember: applier.Store?.Current.AppliedIndex == 0));
 
     /// <summary>Handles a complete snapshot, which is checked and durable.</summary>
     private void Handle(SnapshotReceivedEvent received)

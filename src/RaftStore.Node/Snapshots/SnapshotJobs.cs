@@ -30,7 +30,10 @@ internal sealed record CancelSendsJob;
 internal sealed record CancelOldSendsJob;
 
 /// <summary>Store a received chunk, which the Raft core has accepted.</summary>
-internal sealed record StoreChunkJob(InstallSnapshot Chunk);
+/// <param name="IsNewMember">
+/// True if this node has applied nothing yet. It then has the memory to load the snapshot while it checks the file.
+/// </param>
+internal sealed record StoreChunkJob(InstallSnapshot Chunk, bool IsNewMember = false);
 
 /// <summary>Mark this node as quarantined.</summary>
 internal sealed record MarkQuarantineJob(QuarantineInfo Note);

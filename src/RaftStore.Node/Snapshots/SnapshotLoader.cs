@@ -24,9 +24,16 @@ internal sealed class SnapshotLoader(SnapshotStore store, int pieceBytes, InputQ
     public Action? Reclaim { get; set; }
 
     /// <summary>Frees the old state, and opens the snapshot.</summary>
-    public void Begin(LoadSnapshotJob job)
+    /// <param name="loaded">The snapshot's state, if it was loaded during its check; otherwise null.</param>
+    public void Begin(LoadSnapshotJob job, KvStore? loaded)
     {
         job.Dropped?.Dispose();
+        if (loaded is not null)
+        {
+            inputs.AddEvent(new SnapshotLoadedEvent(job.Metadata, loaded));
+            return;
+        }
+
         job = job with { Dropped = null };
         Reclaim?.Invoke();
         SnapshotFile? latest = store.Latest;

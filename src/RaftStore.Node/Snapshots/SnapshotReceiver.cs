@@ -4,16 +4,24 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;
 
-/// <summary>Assembles a snapshot from the leader's chunks, and verifies its checksums and state hash. Verification
-/// holds only a few megabytes in memory at a time. The file gets its final name only after verification, so a corrupt
-/// snapshot from the sender can never prevent a restart.
-/// Snapshot thread only.</summary>
+/// <summary>
+/// Assembles a snapshot from the leader's chunks, and verifies its checksums and state hash. The file gets its final
+/// name only after verification, so a corrupt snapshot from the sender can never prevent a restart. Snapshot thread
+/// only.
+/// </summary>
+/// <remarks>
+/// Verification holds only a few megabytes in memory, because the node still has its old state. A new member has none,
+/// so it keeps what it verifies, and need not read the file again.
+/// </remarks>
 internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, InputQueue inputs)
 {
     // The last chunk of a snapshot that is complete but not verified yet; null if there is no such snapshot.
     private InstallSnapshot? _lastChunk;
     private IncrementalSnapshotReader? _reader;
     private bool _awaitsLoadDecision;
+
+    // A new member's verified state, until the event loop has decided whether to use it.
+    private KvStore? _loaded;
 
     /// <summary>
     /// True if a received snapshot can be checked now. A new snapshot is not checked until the event loop has decided
@@ -23,8 +31,10 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
     public bool CanCheck => _lastChunk is not null && !_awaitsLoadDecision;
 
     /// <summary>Handles a chunk, and reports how much of the file is complete.</summary>
-    public void Handle(InstallSnapshot chunk)
+    public void Handle(StoreChunkJob job)
     {
+        InstallSnapshot chunk = job.Chunk;
+
         // While a complete snapshot is being checked, nothing is stored. Its sender learns that the check is under way.
         if (_lastChunk is InstallSnapshot whole)
         {
@@ -60,7 +70,9 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
                 return;
             }
 
-            BeginChecking(chunk);
+            // If the previous snapshot is about to be loaded, this node will have a state by the time of the check.
+            bool hasNoState = job.IsNewMember && store.Latest is null;
+            BeginChecking(chunk, hasNoState ? SnapshotLoadMode.Load : SnapshotLoadMode.Check);
         }
         catch (StorageIoException failure) when (failure.IsDiskFull)
         {
@@ -80,7 +92,15 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
             bool wasLastPiece = _reader!.ReadNext();
             if (wasLastPiece)
             {
-                _reader.Loader.Check();
+                if (_reader.Loader.Mode == SnapshotLoadMode.Load)
+                {
+                    _loaded = KvStore.FromSnapshot(_reader.Loader);
+                }
+                else
+                {
+                    _reader.Loader.Check();
+                }
+
                 EndChecking();
                 store.CompleteReceived(whole.Snapshot);
                 _awaitsLoadDecision = true;
@@ -95,6 +115,7 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
         {
             // The file is dropped. The response to the next probe tells the sender that the received data was
             // discarded.
+            TakeLoaded()?.Dispose();
         }
     }
 
@@ -102,17 +123,25 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
     /// Records that the event loop has decided whether to load the last snapshot. The next snapshot is not checked
     /// while the last snapshot is still being loaded.
     /// </summary>
-    public void EndWaitForLoadDecision() => _awaitsLoadDecision = false;
+    /// <returns>The snapshot's state, which the caller now owns; null if the snapshot was only verified.</returns>
+    public KvStore? EndWaitForLoadDecision()
+    {
+        _awaitsLoadDecision = false;
+        return TakeLoaded();
+    }
 
-    private void BeginChecking(InstallSnapshot last)
+    private KvStore? TakeLoaded()
+    {
+        KvStore? loaded = _loaded;
+        _loaded = null;
+        return loaded;
+    }
+
+    private void BeginChecking(InstallSnapshot last, SnapshotLoadMode mode)
     {
         try
         {
-            _reader = new IncrementalSnapshotReader(
-                store.OpenReceived(last.Snapshot),
-                SnapshotLoadMode.Check,
-                pieceBytes
-            );
+            _reader = new IncrementalSnapshotReader(store.OpenReceived(last.Snapshot), mode, pieceBytes);
         }
         catch (DataDirectoryException damage)
         {
@@ -137,6 +166,7 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
     private void Refuse(InstallSnapshot chunk, Exception damage)
     {
         EndChecking();
+        TakeLoaded()?.Dispose();
         store.DropReceived();
         inputs.AddEvent(
             new RefusedSnapshot(

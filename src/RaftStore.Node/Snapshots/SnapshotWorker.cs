@@ -238,14 +238,13 @@ public sealed class SnapshotWorker
                 _senders.Cancel();
                 break;
             case StoreChunkJob receive:
-                _receiver.Handle(receive.Chunk);
+                _receiver.Handle(receive);
                 break;
             case LoadSnapshotJob load:
-                _receiver.EndWaitForLoadDecision();
-                _loader.Begin(load);
+                _loader.Begin(load, _receiver.EndWaitForLoadDecision());
                 break;
             case SkipSnapshotLoadJob:
-                _receiver.EndWaitForLoadDecision();
+                _receiver.EndWaitForLoadDecision()?.Dispose();
                 break;
             case MarkQuarantineJob mark:
                 Mark(mark.Note);

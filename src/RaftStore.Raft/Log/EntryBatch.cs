@@ -289,7 +289,13 @@ public sealed class EntryBatch
             firstIndex,
             new EntryId(firstIndex + count - 1, BinaryPrimitives.ReadInt64LittleEndian(bytes[TermOffset..]))
         );
-        batch = range.Last.Index > wantedAfter ? new EntryBatch(bytes.ToArray()) : null;
+        if (range.Last.Index > wantedAfter)
+        {
+            byte[] copy = GC.AllocateUninitializedArray<byte>(bytes.Length);
+            bytes.CopyTo(copy);
+            batch = new EntryBatch(copy);
+        }
+
         return true;
     }
 
