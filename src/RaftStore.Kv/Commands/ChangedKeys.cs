@@ -59,10 +59,9 @@ internal sealed class ChangedKeys(int expectedPuts)
             {
                 Add(nested, branch);
             }
-            else if (CommandLayout.TryRead(command.Span, out PutCommand put))
+            else if (command.Span[0] == PutCommand.Kind)
             {
-                // A put ends with its key and its value. Slice the key out, because a span cannot be stored.
-                _puts.Add((command[^(put.Key.Length + put.Value.Length)..^put.Value.Length], branch));
+                _puts.Add((PutCommand.KeyOf(command), branch));
             }
             else if (CommandLayout.TryRead(command.Span, out DeleteCommand delete))
             {

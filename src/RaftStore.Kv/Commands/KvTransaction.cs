@@ -32,6 +32,9 @@ public sealed class KvTransaction(IReadOnlyList<KvCompare> compares, KvOperation
 
     internal const int HeaderBytes = 16;
 
+    // A transaction may be large, and both Check and its proposer need the bytes.
+    private byte[]? _encoded;
+
     /// <inheritdoc/>
     public bool HasValidKeys =>
         success.HasValidKeys
@@ -85,8 +88,10 @@ public sealed class KvTransaction(IReadOnlyList<KvCompare> compares, KvOperation
         return KvCommand.Check(command.Span) ?? TransactionPlan.Decode(command).CheckPlain();
     }
 
-    /// <inheritdoc/>
-    public ReadOnlyMemory<byte> Encode()
+    /// <summary>Encodes the transaction for the log. Operations that are added afterwards are ignored.</summary>
+    public ReadOnlyMemory<byte> Encode() => _encoded ??= EncodeNow();
+
+    private byte[] EncodeNow()
     {
         int operationsAt = HeaderBytes + compares.Sum(compare => compare.EncodedBytes);
         byte[] command = GC.AllocateUninitializedArray<byte>(

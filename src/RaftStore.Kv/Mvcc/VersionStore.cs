@@ -248,8 +248,8 @@ internal sealed class VersionStore : IDisposable
     /// <param name="later">Must not be empty, and must not begin with a tombstone. It is useless afterwards.</param>
     internal void Append(VersionStore later)
     {
-        long addressOffset = _arena.Append(later._arena);
         LeafNode? leaf = later.Index.Seek(key: []).Leaf;
+        long addressOffset = _arena.Append(later._arena);
 
         // The first key may have older versions in this store.
         KeyVersion first = this[leaf.Slots[0].Address + addressOffset];

@@ -77,10 +77,7 @@ internal sealed class ReadyHandler(
 
         foreach (LogFetchRequest fetch in ready.LogFetchRequests)
         {
-            if (!snapshots.Dispatcher.TryRefuse(fetch))
-            {
-                logFetch.Enqueue(fetch, context.Core.Configuration.IsReadReplica(fetch.Follower));
-            }
+            logFetch.Enqueue(fetch, context.Core.Configuration.IsReadReplica(fetch.Follower));
         }
 
         foreach (NodeId peer in ready.SnapshotsWanted)

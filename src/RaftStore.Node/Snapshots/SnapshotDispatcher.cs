@@ -38,22 +38,7 @@ internal sealed class SnapshotDispatcher(
         }
     }
 
-    /// <summary>
-    /// Refuses to read a long log from its beginning for a new member. The core then asks for a snapshot instead.
-    /// </summary>
-    /// <returns>False if the entries should be read.</returns>
-    public bool TryRefuse(LogFetchRequest fetch)
-    {
-        if (fetch.NotAfter.Index > 0 || !scheduler.ShouldSkipLog)
-        {
-            return false;
-        }
-
-        context.Inputs.AddEvent(new LogFetchResponse(fetch, Before: null, Batches: [], scheduler.LatestIndex + 1));
-        return true;
-    }
-
-    /// <summary>Sends a snapshot to a follower that cannot get the entries that it needs.</summary>
+    /// <summary>Sends a snapshot to a follower that needs entries that are no longer on disk.</summary>
     public void Wanted(NodeId peer)
     {
         long minIndex = Math.Max(log.BaseIndex, retention.DamagedBeforeIndex);

@@ -65,13 +65,12 @@ internal sealed class SnapshotScheduler(
     public bool CanProvideCurrent => !HasNewEntries || !IsBackingOff;
 
     /// <summary>
-    /// True if a member that lacks the whole state should wait for a new snapshot, because the log after the newest one
-    /// is long. That member would write the log twice, since a growing log fills each new segment with zeros first.
+    /// True if a member that needs a snapshot should get a new one, because the log after the newest is long. The
+    /// member would write that log twice, since a growing log fills each new segment with zeros first.
     /// </summary>
     public bool ShouldSkipLog =>
         applier.Store is { } store
-        && log.PurgeableBytes > 0
-        && log.LengthBytes > store.SnapshotBytes / 4
+        && log.LengthBytes > Math.Max(context.Options.SnapshotLogBytes, store.SnapshotBytes / 4)
         && HasNewEntries
         && !IsBackingOff
         && !log.IsDiskFilling;

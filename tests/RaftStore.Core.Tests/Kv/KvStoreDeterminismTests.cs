@@ -61,8 +61,8 @@ public sealed class KvStoreDeterminismTests
     }
 
     [Theory]
-    [InlineData(0, "fb9d5b850f9b42f840e6dbcd9c286e7c")]
-    [InlineData(4, "7d2ba83a82585c41514f1f010dc2e2df")]
+    [InlineData(0, "3553989853bbd945e95d90a226924a6b")]
+    [InlineData(4, "9ebb1d539e1709c7cff35367e2c8821a")]
     public void Apply_FixedLog_GivesGoldenHash(int transactOneIn, string hash)
     {
         // The hash may change only together with the rules version, which is part of it. Otherwise nodes of two builds

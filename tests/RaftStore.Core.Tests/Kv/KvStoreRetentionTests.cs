@@ -62,7 +62,7 @@ public sealed class KvStoreRetentionTests
         KvStore store = new(state);
         for (int i = 0; i < 100; i++)
         {
-            store.ApplyNext(PutCommand.Encode("a"u8, new byte[ValueBytes]));
+            store.ApplyNext(PutCommand.Encode("a"u8, Incompressible.Bytes(ValueBytes)));
             Assert.True(state.HistoryBytes <= 10_000);
         }
 

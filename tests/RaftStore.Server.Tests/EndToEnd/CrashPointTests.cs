@@ -134,7 +134,7 @@ public sealed class CrashPointTests
     private static async Task WriteAsync(TestNode node, AcknowledgedHistory history, int key, string value)
     {
         // Long, so that a few of them trigger a snapshot.
-        string whole = value + new string('x', 8 << 10);
+        string whole = value + Incompressible.Text(8 << 10);
         long begun = history.Begin();
         NodeResponse response = await node.Http.PutAsync(Name(key), whole);
         if (response.Outcome == Outcome.Done)

@@ -187,7 +187,7 @@ public sealed class RecoverTests
         TestNode node = cluster.Nodes[0];
         for (int i = 0; i < 30; i++)
         {
-            await cluster.PutAsync(node, $"k{i}", new string('v', 4000));
+            await cluster.PutAsync(node, $"k{i}", Incompressible.Text(4000));
         }
 
         await node.StopAsync();

@@ -72,7 +72,15 @@ internal sealed class ConvergedCluster(SimulatedWorld world)
     /// <summary>Puts a new key through a machine, and retries for at most the given milliseconds.</summary>
     /// <returns>True if a key was stored.</returns>
     public bool PutsWithin(long ms, SimulatedMachine machine, int valueBytes) =>
-        Retry(ms, () => TryPut(machine, $"late{_keys++}", new byte[valueBytes]));
+        Retry(ms, () => TryPut(machine, $"late{_keys++}", IncompressibleValue(valueBytes)));
+
+    /// <summary>A value that takes its full length in the log and in the quota.</summary>
+    private static byte[] IncompressibleValue(int bytes)
+    {
+        byte[] value = new byte[bytes];
+        new Random(bytes).NextBytes(value);
+        return value;
+    }
 
     /// <summary>Repeats an attempt until it succeeds, for at most the given milliseconds.</summary>
     public bool Retry(long ms, Func<bool> attempt)

@@ -78,6 +78,19 @@ public sealed class CompressedPutTests : IDisposable
         Assert.Equal(KvStatus.Done, Apply(PutCommand.Encode("k"u8, Zeros)).Status);
     }
 
+    // Defect: the keys were looked for at the values' full lengths from the end, so such a request ended with a 500.
+    [Theory]
+    [InlineData("a", false)]
+    [InlineData("b", true)]
+    public void Check_TransactionWithCompressedValues_FindsTheirKeys(string secondKey, bool isPlain)
+    {
+        KvOperations puts = new();
+        puts.Put(new PutCommand("a"u8, Zeros));
+        puts.Put(new PutCommand(Bytes.Of(secondKey), HalfRandom));
+
+        Assert.Equal(isPlain, new KvTransaction([], puts, new KvOperations()).Check() is null);
+    }
+
     [Fact]
     public void UncompressedLength_IsThatOfTheSameCommandWithoutBlocks()
     {

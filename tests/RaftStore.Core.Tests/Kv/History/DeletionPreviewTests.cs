@@ -39,11 +39,15 @@ public sealed class DeletionPreviewTests
         KvRange range = KvRange.Prefix(Bytes.Of("a/"));
         Apply(StoreWriting.Setting("quotaBytes", QuotaBytes));
         Apply(StoreWriting.Setting("requestCostMax", maxCost));
-        Assert.All(Enumerable.Range(0, 4), key => Apply(PutCommand.Encode(Bytes.Of($"a/{key}"), new byte[valueBytes])));
+        Assert.All(Enumerable.Range(0, 4), key =>
+            Apply(PutCommand.Encode(Bytes.Of($"a/{key}"), Incompressible.Bytes(valueBytes)))
+        );
         Apply(
             PutCommand.Encode(
                 "b"u8,
-                new byte[QuotaBytes - store.Current.LiveBytes - freeBytes - KvLimits.VersionOverheadBytes - 1]
+                Incompressible.Bytes(
+                    QuotaBytes - store.Current.LiveBytes - freeBytes - KvLimits.VersionOverheadBytes - 1
+                )
             )
         );
         using KvReader reader = store.OpenReader()!;

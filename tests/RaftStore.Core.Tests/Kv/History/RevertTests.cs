@@ -201,7 +201,7 @@ public sealed class RevertTests
     public void Revert_HistoryCanJustKeepWhatItReplaces_CanBeRevertedOrIsRefused(int valueBytes, bool fits)
     {
         Set("quotaBytes", 64 << 10);
-        Put("a/4", new string('v', valueBytes));
+        Put("a/4", Incompressible.Text(valueBytes));
         (long revision, string items) = (View.Revision, Items);
 
         Assert.Equal(fits ? KvStatus.Done : KvStatus.RangeTooLarge, new Step(Revert()).ApplyTo(_store).Status);
@@ -220,8 +220,8 @@ public sealed class RevertTests
     public void Revert_OfAPartOfADeletionInANearlyFullStore_NeverLosesTheRest(bool isUndo, int spareBytes, bool fits)
     {
         const int keyBytes = 3 + 1000 + KvLimits.VersionOverheadBytes;
-        Put("p/1", new string('v', 1000));
-        Put("p/2", new string('v', 1000));
+        Put("p/1", Incompressible.Text(1000));
+        Put("p/2", Incompressible.Text(1000));
         long deletion = Apply(new DeleteRangeCommand(KvRange.Prefix(Bytes.Of("p/"))).ToBytes()).Revision;
 
         // The store has room for the deletion's history and one restored key. The older history may go.
@@ -242,10 +242,10 @@ public sealed class RevertTests
     {
         Set("quotaBytes", 64 << 10);
         KvOperations puts = new();
-        puts.Put(new PutCommand("p/1"u8, new byte[6000]));
-        puts.Put(new PutCommand("p/2"u8, new byte[6000]));
-        Put("p/1", new string('v', 6000));
-        Put("p/2", new string('v', 6000));
+        puts.Put(new PutCommand("p/1"u8, Incompressible.Bytes(6000)));
+        puts.Put(new PutCommand("p/2"u8, Incompressible.Bytes(6000)));
+        Put("p/1", Incompressible.Text(6000));
+        Put("p/2", Incompressible.Text(6000));
         long overwrite = Apply(new KvTransaction([], puts, new KvOperations()).ToBytes()).Revision;
 
         AssertRefused(KvStatus.RangeTooLarge, RevertCommand.Undo(Bytes.Of("p/1"), overwrite).ToBytes());

@@ -109,7 +109,7 @@ public sealed class ValueCompressionTests
                 changed.CopyTo(copy);
                 Assert.Equal(hash, Hash128.Of(copy));
                 Assert.Equal(0, changed.CompareTo(copy));
-                Assert.Equal(1, changed.CompareTo(copy.AsSpan(0, random.Next(copy.Length))));
+                Assert.True(changed.CompareTo(copy.AsSpan(0, random.Next(copy.Length))) > 0);
             }
         }
 

@@ -98,7 +98,7 @@ public sealed class KvSnapshotTests
         + "08000000"
         + "0000000000000000";
 
-    private const string GoldenRules = "07000000" + "00000000" + "0100000000000000" + "04000000" + "11000000";
+    private const string GoldenRules = "07000000" + "00000000" + "0100000000000000" + "04000000" + "12000000";
 
     private const int KeysAt = 112 + 16 + (8 * 16) + 16 + 8;
 
@@ -137,7 +137,7 @@ public sealed class KvSnapshotTests
         const string Golden =
             // magic, rules version
             "52534B56534E4150"
-            + "11000000"
+            + "12000000"
             + "02000000"
             + GoldenRevisions
             // dropped revision, events owed

@@ -145,7 +145,7 @@ public sealed class SnapshotPartTests
             KvOperations operations = new();
             for (int left = random.Next(1, 4); left > 0; left--)
             {
-                byte[] key = Bytes.Numbered("k", random.Next(keys));
+                byte[] key = random.Next(50) == 0 ? [0] : Bytes.Numbered("k", random.Next(keys));
                 if (random.Next(4) == 0)
                 {
                     operations.Delete(new DeleteCommand(key));

@@ -158,7 +158,7 @@ public sealed class QuotaTests : IDisposable
     public void Overwrites_UnderAQuota_AreNeverRefusedAndShareTheHistory()
     {
         using KvStore store = new();
-        byte[] put = PutCommand.Encode("t/k"u8, new byte[8000]);
+        byte[] put = PutCommand.Encode("t/k"u8, Incompressible.Bytes(8000));
         byte[][] log =
         [
             StoreWriting.Setting("quotaBytes", 1 << 20),

@@ -20,7 +20,7 @@ internal static class Fullness
         {
             // Until the others have reported full disks too, the leader tries to transfer leadership.
             cluster.Run(outcome.Reason == RefusalReason.None ? 0 : 50);
-            outcome = cluster.Await(cluster.Write(cluster.Nodes[0], $"full{i}", new string('x', 4000)));
+            outcome = cluster.Await(cluster.Write(cluster.Nodes[0], $"full{i}", Incompressible.Text(4000)));
         }
 
         Assert.Equal((WriteCertainty.NotApplied, RefusalReason.DiskFull), (outcome.Certainty, outcome.Reason));

@@ -110,7 +110,7 @@ public sealed class SmallMemberTests
     }
 
     private KvStatus Put(string key, int bytes) =>
-        _cluster.Await(_cluster.Write(_cluster.Leader, key, new string('v', bytes))).Result.Status;
+        _cluster.Await(_cluster.Write(_cluster.Leader, key, Incompressible.Text(bytes))).Result.Status;
 
     private AdminResult Change(TestNode node, MembershipChange change) =>
         _cluster.Await(node.Replica.ChangeMembershipAsync(change, _cluster.NowMs + 5000)).Result;

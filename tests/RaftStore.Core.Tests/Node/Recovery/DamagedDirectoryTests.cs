@@ -167,7 +167,7 @@ public sealed class DamagedDirectoryTests
             ReadOnlyMemory<byte> command =
                 index == 1
                     ? new UpgradeRulesCommand(RulesVersion.Latest).Encode()
-                    : PutCommand.Encode(Key(index), new byte[4100]);
+                    : PutCommand.Encode(Key(index), Incompressible.Bytes(4100));
             EntryBatch batch = EntryBatch.Seal(
                 new EntryId(index, 1),
                 clusterTimeMs: index,

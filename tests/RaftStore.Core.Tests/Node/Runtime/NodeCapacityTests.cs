@@ -31,7 +31,7 @@ public sealed class NodeCapacityTests
             "a snapshot of what is left gives the log back"
         );
         cluster.Run(500);
-        cluster.Commit(cluster.Leader, "after", new string('x', 4000));
+        cluster.Commit(cluster.Leader, "after", Incompressible.Text(4000));
         cluster.RunUntil(
             () => cluster.Nodes.All(node => node.Status.AppliedIndex == cluster.Leader.Status.AppliedIndex),
             "everybody has it"
@@ -49,7 +49,7 @@ public sealed class NodeCapacityTests
         for (int i = 0; i < 150; i++)
         {
             ProposalOutcome outcome = cluster.Await(
-                cluster.Write(cluster.Followers[0], $"k{i}", new string('x', 4000))
+                cluster.Write(cluster.Followers[0], $"k{i}", Incompressible.Text(4000))
             );
             Assert.True(
                 outcome.Certainty == WriteCertainty.Applied
@@ -123,7 +123,7 @@ public sealed class NodeCapacityTests
         RefusalReason reason = RefusalReason.None;
         for (int i = 0; i < 2000 && reason == RefusalReason.None; i++)
         {
-            reason = cluster.Await(cluster.Write(leader, $"k{i}", new string('x', 4000))).Reason;
+            reason = cluster.Await(cluster.Write(leader, $"k{i}", Incompressible.Text(4000))).Reason;
             cluster.Run(20);
         }
 
@@ -149,7 +149,9 @@ public sealed class NodeCapacityTests
         TestNode node = cluster.RunUntilLeader();
         node.Disk.CapacityBytes = node.Disk.UsedBytes + (freeMiB << 20);
         int count = 0;
-        while (cluster.Await(cluster.Write(node, $"k{count:D4}", new string('x', 4000))).Reason == RefusalReason.None)
+        while (
+            cluster.Await(cluster.Write(node, $"k{count:D4}", Incompressible.Text(4000))).Reason == RefusalReason.None
+        )
         {
             count++;
             cluster.Run(20);
@@ -162,7 +164,7 @@ public sealed class NodeCapacityTests
 
         cluster.RunUntil(() => node.Status.HasLogSpace, "a snapshot of what is left gives the log back");
         cluster.Run(100);
-        cluster.Commit(node, "after", new string('x', 4000));
+        cluster.Commit(node, "after", Incompressible.Text(4000));
     }
 
     // Defect: the state grew while a slow snapshot was written, until the next one no longer fitted.
@@ -191,7 +193,7 @@ public sealed class NodeCapacityTests
         {
             Assert.All(cluster.Nodes, node => node.IsWorkerStalled = refused == 0 && count % 200 != 0);
             bool isDone =
-                cluster.Await(cluster.Write(cluster.Nodes[0], $"k{count:D4}", new string('x', 4000))).Reason
+                cluster.Await(cluster.Write(cluster.Nodes[0], $"k{count:D4}", Incompressible.Text(4000))).Reason
                 == RefusalReason.None;
             count += isDone ? 1 : 0;
             refused = isDone ? 0 : refused + 1;
@@ -210,7 +212,7 @@ public sealed class NodeCapacityTests
             $"space after {count} writes and a quarter deleted"
         );
         cluster.Run(100);
-        cluster.Commit(cluster.Nodes[0], "after", new string('x', 4000));
+        cluster.Commit(cluster.Nodes[0], "after", Incompressible.Text(4000));
     }
 
     [Theory]
@@ -247,7 +249,7 @@ public sealed class NodeCapacityTests
         for (int i = 0; i < 4000; i++)
         {
             ProposalOutcome outcome = cluster.Await(
-                cluster.Write(cluster.Leader, $"k{i % 200}", new string('x', 4000))
+                cluster.Write(cluster.Leader, $"k{i % 200}", Incompressible.Text(4000))
             );
             Assert.True(outcome.Certainty == WriteCertainty.Applied, $"write {i}: {outcome}");
             cluster.Run(5);
@@ -268,7 +270,7 @@ public sealed class NodeCapacityTests
         cluster.Isolate(away);
         for (int i = 0; i < 1000; i++)
         {
-            cluster.Commit(leader, $"k{i}", new string('x', 4000));
+            cluster.Commit(leader, $"k{i}", Incompressible.Text(4000));
             cluster.Run(5);
         }
 
@@ -298,7 +300,7 @@ public sealed class NodeCapacityTests
         TestNode leader = cluster.RunUntilLeader();
         Assert.All(nodes == 1 ? cluster.Nodes : cluster.Followers, node => node.Disk.CapacityBytes = 6 << 20);
         Assert.Equal(KvStatus.Done, Do(cluster, new AuthChange(0, hasUsers).ToBytes()).Result.Status);
-        byte[] put = Guards.As(AuthAccount.ClusterNumber, ReplicaCluster.Put("k", new string('x', 4000))).ToArray();
+        byte[] put = Guards.As(AuthAccount.ClusterNumber, ReplicaCluster.Put("k", Incompressible.Text(4000))).ToArray();
 
         for (int i = 0; i < 1200; i++)
         {
@@ -346,7 +348,7 @@ public sealed class NodeCapacityTests
     {
         ReplicaCluster cluster = new(nodes, segmentBytes: 256 << 10);
         TestNode leader = cluster.RunUntilLeader();
-        Assert.All(Enumerable.Range(0, 300), _ => cluster.Await(cluster.Write(leader, "k", new string('x', 4000))));
+        Assert.All(Enumerable.Range(0, 300), _ => cluster.Await(cluster.Write(leader, "k", Incompressible.Text(4000))));
         cluster.Run(100);
         TestNode full = nodes == 1 ? leader : cluster.Followers[0];
 
@@ -395,7 +397,7 @@ public sealed class NodeCapacityTests
         ReplicaCluster cluster = new(1, segmentBytes: 256 << 10);
         TestNode node = cluster.RunUntilLeader();
         cluster.Commit(node, "large", new string('x', 200_000));
-        Assert.All(Enumerable.Range(0, 3), _ => cluster.Await(cluster.Write(node, "k", new string('x', 4000))));
+        Assert.All(Enumerable.Range(0, 3), _ => cluster.Await(cluster.Write(node, "k", Incompressible.Text(4000))));
 
         Fullness.Fill(cluster, freeBytes: 0);
         cluster.Run(2000);
@@ -448,7 +450,7 @@ public sealed class NodeCapacityTests
         cluster.Followers[0].Disk.CapacityBytes = 6 << 20;
         for (int i = 0; i < 100; i++)
         {
-            cluster.Commit(leader, "k", new string('x', 21_000));
+            cluster.Commit(leader, "k", Incompressible.Text(21_000));
             cluster.Run(50);
         }
 

@@ -36,12 +36,12 @@ public sealed class NodeLimitsTests
         ReplicaCluster cluster = new(1, options => With(options, maxInputBytes: 1000));
         TestNode node = cluster.RunUntilLeader();
 
-        ValueTask<ProposalOutcome> first = cluster.Write(node, "a", new string('x', 800));
-        ValueTask<ProposalOutcome> second = cluster.Write(node, "b", new string('x', 800));
+        ValueTask<ProposalOutcome> first = cluster.Write(node, "a", Incompressible.Text(800));
+        ValueTask<ProposalOutcome> second = cluster.Write(node, "b", Incompressible.Text(800));
 
         Assert.Equal((WriteCertainty.NotApplied, RefusalReason.Overloaded), Ends(ReplicaCluster.Result(second)));
         Assert.Equal(WriteCertainty.Applied, cluster.Await(first).Certainty);
-        cluster.Commit(node, "b", new string('x', 800));
+        cluster.Commit(node, "b", Incompressible.Text(800));
     }
 
     [Fact]
@@ -66,7 +66,7 @@ public sealed class NodeLimitsTests
         Assert.All(followers, follower => follower.IsDiskStalled = true);
         List<ValueTask<ProposalOutcome>> writes =
         [
-            .. Enumerable.Range(0, 8).Select(i => cluster.Write(leader, $"k{i}", new string('x', 900))),
+            .. Enumerable.Range(0, 8).Select(i => cluster.Write(leader, $"k{i}", Incompressible.Text(900))),
         ];
         cluster.Settle();
 
@@ -80,7 +80,7 @@ public sealed class NodeLimitsTests
         Assert.All(writes.Except(refused), write =>
             Assert.Equal(WriteCertainty.Applied, cluster.Await(write).Certainty)
         );
-        cluster.Commit(leader, "again", new string('x', 900));
+        cluster.Commit(leader, "again", Incompressible.Text(900));
     }
 
     // The others commit without the leader's disk, but memory must hold what waits for it.
@@ -93,7 +93,7 @@ public sealed class NodeLimitsTests
         int applied = 0;
         ProposalOutcome outcome;
         while (
-            (outcome = cluster.Await(cluster.Write(leader, "k", new string('x', 900)))).Certainty
+            (outcome = cluster.Await(cluster.Write(leader, "k", Incompressible.Text(900)))).Certainty
                 == WriteCertainty.Applied
             && applied < 100
         )
@@ -105,7 +105,7 @@ public sealed class NodeLimitsTests
         Assert.InRange(applied, 3, 8);
         leader.IsDiskStalled = false;
         cluster.Run(50);
-        cluster.Commit(leader, "again", new string('x', 900));
+        cluster.Commit(leader, "again", Incompressible.Text(900));
     }
 
     [Fact]
@@ -119,7 +119,7 @@ public sealed class NodeLimitsTests
 
         Task<ProposalOutcome>[] writes =
         [
-            .. Enumerable.Range(0, 12).Select(i => cluster.Write(alone, $"k{i}", new string('x', 900)).AsTask()),
+            .. Enumerable.Range(0, 12).Select(i => cluster.Write(alone, $"k{i}", Incompressible.Text(900)).AsTask()),
         ];
         cluster.Run(300);
 
@@ -152,7 +152,7 @@ public sealed class NodeLimitsTests
         );
         cluster.Run(500);
         Assert.All(cluster.Nodes, node => Assert.Equal(0, node.Status.UnappliedBytes));
-        cluster.Commit(alone, "again", new string('x', 900));
+        cluster.Commit(alone, "again", Incompressible.Text(900));
     }
 
     [Fact]
@@ -163,7 +163,7 @@ public sealed class NodeLimitsTests
         leader.IsPaused = true;
         List<ValueTask<ProposalOutcome>> writes =
         [
-            .. cluster.Followers.Select(follower => cluster.Write(follower, "a", new string('x', 800))),
+            .. cluster.Followers.Select(follower => cluster.Write(follower, "a", Incompressible.Text(800))),
         ];
 
         // Both reach the leader's queue before its event loop runs, and there is room for one.
@@ -285,7 +285,7 @@ public sealed class NodeLimitsTests
         // Far more than fits, all in one iteration. What fits is written, and the log's thread never runs out of space.
         List<ValueTask<ProposalOutcome>> writes =
         [
-            .. Enumerable.Range(0, 900).Select(i => cluster.Write(node, $"k{i}", new string('x', 4000))),
+            .. Enumerable.Range(0, 900).Select(i => cluster.Write(node, $"k{i}", Incompressible.Text(4000))),
         ];
         cluster.Run(6000);
 
@@ -347,7 +347,7 @@ public sealed class NodeLimitsTests
         full.Disk.CapacityBytes = full.Disk.UsedBytes;
         for (int i = 0; i < 150; i++)
         {
-            cluster.Commit(leader, $"k{i}", new string('x', 4000));
+            cluster.Commit(leader, $"k{i}", Incompressible.Text(4000));
         }
 
         cluster.Run(2000);

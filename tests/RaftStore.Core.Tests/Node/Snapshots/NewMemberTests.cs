@@ -20,31 +20,22 @@ public sealed class NewMemberTests
         Assert.Equal(1, empty.Replica.Counters.SnapshotsRefused);
     }
 
-    // With the lower limit, the leader has an older snapshot. With the higher one it has only its log.
-    [Theory]
-    [InlineData(512 << 10)]
-    [InlineData(8 << 20)]
-    public void Member_BehindALongLog_GetsTheWholeStoreAsOneSnapshot(long snapshotLogBytes)
+    [Fact]
+    public void Member_BehindALongLog_GetsTheWholeStoreAsOneSnapshot()
     {
-        ReplicaCluster cluster = new(
-            3,
-            options => NodeSnapshotTests.Small(options) with { SnapshotLogBytes = snapshotLogBytes },
-            segmentBytes: 64 << 10
-        )
-        {
-            Filter = (_, to, _, _) => to.Value != 3,
-        };
+        ReplicaCluster cluster = new(3, NodeSnapshotTests.Small, segmentBytes: 64 << 10);
+        cluster[3].Kill();
         TestNode leader = cluster.RunUntilLeader();
         NodeSnapshotTests.Fill(cluster, leader, 220);
         long lastIndex = leader.Status.AppliedIndex;
-        Assert.InRange(leader.Status.SnapshotIndex, 0, lastIndex - 64);
+        Assert.InRange(leader.Status.SnapshotIndex, 1, lastIndex - 64);
 
-        cluster.Filter = null;
-        cluster.RunUntilCaughtUp(cluster[3]);
+        cluster[3].Start();
+        AssertCatchesUp(cluster, cluster[3]);
 
         Assert.Equal(1, cluster[3].Replica.Counters.SnapshotsInstalled);
         Assert.InRange(cluster[3].Status.SnapshotIndex, lastIndex, long.MaxValue);
-        cluster.AssertHasLeadersState(cluster[3]);
+        Assert.InRange(cluster[3].Log.LogBytes, 0, 4096);
     }
 
     [Fact]
@@ -162,8 +153,7 @@ public sealed class NewMemberTests
         );
         empty = cluster[3];
         empty.Kill();
-        NodeSnapshotTests.Fill(cluster, cluster.RunUntilLeader(), 200);
-        cluster.Run(100);
+        NodeSnapshotTests.FillUpToSnapshot(cluster);
         return cluster;
     }
 

@@ -419,13 +419,23 @@ public sealed class NodeSnapshotTests
         cluster.RunUntilLeader();
         behind = cluster.Followers[0];
         cluster.Isolate(behind);
-        Fill(cluster, cluster.Leader, 200);
-        cluster.Run(100);
+        FillUpToSnapshot(cluster);
         Assert.True(
             cluster.Leader.Status.FirstIndex > behind.Status.AppliedIndex + 1,
             "the window still reaches back to the follower"
         );
         return cluster;
+    }
+
+    /// <summary>
+    /// Writes until shortly after a snapshot of about 500 KiB. After a longer log, a follower would get a new snapshot.
+    /// </summary>
+    internal static void FillUpToSnapshot(ReplicaCluster cluster)
+    {
+        TestNode leader = cluster.RunUntilLeader();
+        Fill(cluster, leader, 140);
+        cluster.Run(100);
+        Assert.InRange(leader.Status.AppliedIndex - leader.Status.SnapshotIndex, 1, 20);
     }
 
     internal static void Fill(

@@ -147,7 +147,7 @@ public sealed class ApplierTests
             slow.IsPaused = true;
             ValueTask<ProposalOutcome>[] writes =
             [
-                .. Enumerable.Range(0, 5).Select(i => cluster.Write(leader, $"k{i}", new string('x', 1_000))),
+                .. Enumerable.Range(0, 5).Select(i => cluster.Write(leader, $"k{i}", Incompressible.Text(1_000))),
             ];
             cluster.RunUntil(
                 () => Array.TrueForAll(writes, write => write.IsCompleted),

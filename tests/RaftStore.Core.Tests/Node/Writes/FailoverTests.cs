@@ -118,7 +118,7 @@ public sealed class FailoverTests
         TestNode next = cluster.RunUntilLeader();
         for (int i = 0; i < 40; i++)
         {
-            cluster.Commit(next, "filler", new string('x', 20_000));
+            cluster.Commit(next, "filler", Incompressible.Text(20_000));
             cluster.Run(20);
         }
 

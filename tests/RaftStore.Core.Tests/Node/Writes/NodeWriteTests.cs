@@ -392,8 +392,23 @@ public sealed class NodeWriteTests
     {
         ReplicaCluster cluster = new(1);
 
+        // This takes about 100 KiB, but its values have 24 MiB.
+        KvOperations puts = new();
+        KvOperations nested = new();
+        for (int i = 0; i < 64; i++)
+        {
+            puts.Put(new PutCommand("k"u8, new byte[64 << 10]));
+        }
+
+        for (int i = 0; i < 6; i++)
+        {
+            nested.Transact(new KvTransaction([], puts, new KvOperations()));
+        }
+
+        KvTransaction tooLong = new([], nested, new KvOperations());
+
         Assert.Throws<ArgumentOutOfRangeException>(() => Ask(cluster[1], []));
-        Assert.Throws<ArgumentOutOfRangeException>(() => Ask(cluster[1], new byte[EntryBatch.MaxLengthBytes]));
+        Assert.Throws<ArgumentOutOfRangeException>(() => Ask(cluster[1], tooLong.Encode().ToArray()));
     }
 
     private static void Ask(TestNode node, byte[] command) => _ = node.Replica.WriteAsync(command, 0).AsTask();

@@ -12,7 +12,7 @@ public sealed class StalledCommitTests
         TestNode follower = cluster.Followers[0];
         cluster.Filter = (_, _, _, frame) => frame.Length <= 1450;
 
-        cluster.Await(cluster.Write(leader, "k", new string('x', 4000)));
+        cluster.Await(cluster.Write(leader, "k", Incompressible.Text(4000)));
         cluster.RunUntil(
             () => leader.Status.IsCommitStalled && follower.Status.IsCommitStalled,
             "both know of the stall",

@@ -54,7 +54,7 @@ public sealed class QuotaAlarmTests
 
         for (int i = 0; i < 1500; i++)
         {
-            Apply(store, PutCommand.Encode("a"u8, new byte[1000]));
+            Apply(store, PutCommand.Encode("a"u8, Incompressible.Bytes(1000)));
             alarm.Check(store.Current);
             Assert.Equal(store.Current.CompactedRevision == 0, log.Lines.IsEmpty);
         }
