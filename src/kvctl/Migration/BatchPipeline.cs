@@ -14,6 +14,9 @@ internal sealed class BatchPipeline(Func<List<ImportChange>, Task<long?>> commit
     /// </summary>
     public const int MaxInFlight = 8;
 
+    /// <summary>The most keys and values in flight, in bytes. Even the smallest node has room for them.</summary>
+    private const long MaxInFlightBytes = 1 << 20;
+
     /// <summary>The transactions that are not counted yet, oldest first.</summary>
     private readonly List<SentBatch> _inFlight = [];
 
@@ -109,7 +112,7 @@ internal sealed class BatchPipeline(Func<List<ImportChange>, Task<long?>> commit
     private bool MustWait(List<ImportChange> batch, long bytes)
     {
         // Together, the transactions need no more of a node's memory than a single large one.
-        bool isFull = _inFlight.Count >= _limit || _inFlight.Sum(sent => sent.Bytes) + bytes > ImportPlan.MaxBatchBytes;
+        bool isFull = _inFlight.Count >= _limit || _inFlight.Sum(sent => sent.Bytes) + bytes > MaxInFlightBytes;
         bool hasFailed = _inFlight.Exists(sent => sent.Result.IsFaulted || sent.Result.IsCanceled);
         return isFull || hasFailed || batch.Exists(change => _keys.Contains(change.Key));
     }

@@ -19,7 +19,7 @@ internal sealed record ImportPlan(IEnumerable<ImportChange> Changes, long Puts, 
     /// <summary>
     /// An import that is not atomic anyway sends smaller transactions, so that other clients wait less.
     /// </summary>
-    public const long MaxBatchBytes = 1 << 20;
+    private const long MaxBatchBytes = 256 << 10;
 
     /// <summary>True to write a key only if it still is as in <see cref="ImportChange.Before"/>.</summary>
     public bool MustBeUnchanged { get; init; }
