@@ -1,6 +1,8 @@
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.State;
 
+#pragma warning disable VSTHRD002 // Loading is a blocking call, and the other threads need nothing from the waiting one.
+
 namespace RaftStore.Kv.Snapshots;
 
 /// <summary>
@@ -94,9 +96,7 @@ internal sealed class SnapshotPartQueue(
     private void JoinOldest()
     {
         (SnapshotPart part, Task done) = _loading.Peek();
-#pragma warning disable VSTHRD002 // Loading is a blocking call, and the other thread needs nothing from this one.
         done.GetAwaiter().GetResult();
-#pragma warning restore VSTHRD002
         _totals.Add(part.Totals);
         if (part.Store is { } store)
         {

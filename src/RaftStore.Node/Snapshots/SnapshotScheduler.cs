@@ -66,12 +66,14 @@ internal sealed class SnapshotScheduler(
 
     /// <summary>
     /// True if a member that needs a snapshot should get a new one, because the log after the newest is long. The
-    /// member would write that log twice, since a growing log fills each new segment with zeros first.
+    /// member would write that log twice, since a growing log fills each new segment with zeros first. While writes
+    /// wait, a new snapshot would be throttled, and the member would wait too long for it.
     /// </summary>
     public bool ShouldSkipLog =>
         applier.Store is { } store
         && log.LengthBytes > Math.Max(context.Options.SnapshotLogBytes, store.SnapshotBytes / 4)
         && HasNewEntries
+        && !context.AreWritesWaiting
         && !IsBackingOff
         && !log.IsDiskFilling;
 
