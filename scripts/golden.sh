@@ -104,7 +104,8 @@ round() {
   call root POST /v1/txn '{"encoding":"utf8","success":[{"delete":{"prefix":"many/","prev":true}}]}' "Idempotency-Key: many-$1"
   call root PATCH /v1/cluster/settings '{"quotaBytes":1048576}'
   call root PUT "/v1/kv/large/[1-4]?ttl=87600h" "$(printf '%060000d' "$1")"
-  for _ in 1 2 3; do call root PUT "/v1/kv/large/[1-4]" "$(printf '%060000d' "$1")"; done
+  for _ in 1 2 3; do call root PUT "/v1/kv/large/[1-16]" "$(printf '%060000d' "$1")"; done
+  call root PUT "/v1/kv/large/block" "$(seq -s , "$1" 2000)$(printf '%04000d' 0)" "Idempotency-Key: block-$1"
   call root PATCH /v1/cluster/settings '{"quotaBytes":1073741824}'
 
   # What only etcd's API sends: a key that is deleted and put in one revision, a long key, and any name for a role.

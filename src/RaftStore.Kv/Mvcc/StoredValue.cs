@@ -58,7 +58,7 @@ internal readonly ref struct StoredValue(ReadOnlySpan<byte> bytes, bool isCompre
         return new StoredValue(buffer[..(sizeof(int) + encodedBytes)], isCompressed: true);
     }
 
-    /// <summary>Rents a buffer for <see cref="Compress"/> from the shared pool, to which the caller returns it.</summary>
+    /// <summary>Rents a buffer for <see cref="Compress"/>. The caller returns it to the shared pool.</summary>
     internal static byte[] RentBuffer(int valueLength) =>
         ArrayPool<byte>.Shared.Rent(Math.Min(valueLength, MaxCompressedLength));
 

@@ -298,7 +298,7 @@ internal sealed class VersionStore : IDisposable
             }
         }
 
-        // A wrong ordinal leaves a position empty. Looking for it here spares the loop above a cache miss for each event.
+        // A wrong ordinal leaves a position empty. Checking that here saves the loop above a cache miss per event.
         for (long position = 0; position < eventCount; position++)
         {
             if (Events[position] == NoAddress)

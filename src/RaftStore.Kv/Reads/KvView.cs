@@ -85,7 +85,7 @@ public sealed class KvView
     /// <summary>
     /// The bytes that count towards the quota: current and old keys and values, leases, locks and remembered results.
     /// </summary>
-    /// <remarks>A compressed value counts as much as it takes in memory, but at least a quarter of its length.</remarks>
+    /// <remarks>A compressed value counts what it takes in memory, but at least a quarter of its length.</remarks>
     public long UsedBytes { get; }
 
     /// <summary><see cref="UsedBytes"/> with every value at its full length. A backup is about this long.</summary>

@@ -93,7 +93,7 @@ public sealed class KvSnapshotLoader
     /// </summary>
     public RulesVersion OldestRules { get; init; } = RulesVersion.Oldest;
 
-    /// <summary>Runs a call on another thread, so that all cores share the work; null to use only the caller's.</summary>
+    /// <summary>Runs a call on another thread, so that all cores share the work; null to use only this one.</summary>
     public Func<Action, Task>? Offload { get; init; }
 
     /// <summary>How many bytes of versions one thread loads at a time; at most 2 MiB.</summary>

@@ -31,7 +31,7 @@ internal sealed class SnapshotPart(int capacityBytes) : IDisposable
     /// <summary>True if a version of this size fits into the capacity.</summary>
     internal bool HasRoomFor(int keyAndValueBytes) => LengthBytes + EntryBytes + keyAndValueBytes <= capacityBytes;
 
-    /// <summary>Adds a version, even beyond the capacity. The caller then fills in its value through <see cref="End"/>.</summary>
+    /// <summary>Adds a version, even beyond the capacity. The caller writes its value at <see cref="End"/>.</summary>
     /// <param name="isNewest">True if this is the last version of its key.</param>
     internal void Add(
         ReadOnlySpan<byte> key,

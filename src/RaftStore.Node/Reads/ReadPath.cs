@@ -55,7 +55,25 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
     public override long DueMs =>
         IsReadIndexPending || _waiting.Count > 0 || context.Inputs.IsClosed ? NextTick : Never;
 
-    public override void Register(InputRouter inputs) => inputs.Add<ReadWaiter>(Handle);
+    public override void Register(InputRouter inputs)
+    {
+        inputs.Add<ReadWaiter>(Handle);
+        inputs.Add<PeerConnectionChange>(Handle);
+    }
+
+    /// <summary>A request that was sent before its connection was open is lost, so ask again at once.</summary>
+    private void Handle(PeerConnectionChange change)
+    {
+        if (
+            change is { Channel: PeerChannel.Control, IsConnected: true }
+            && change.Peer == _asked.Leader
+            && _pendingId is { } id
+        )
+        {
+            IndexFailed(new FailedRead(id));
+            _retryDelay.End();
+        }
+    }
 
     private void Handle(ReadWaiter read)
     {

@@ -8,6 +8,9 @@ internal sealed class ForwardedReads(CoreState state)
 {
     private readonly List<PendingRead> _pending = [];
 
+    // True once a heartbeat or a response has arrived. Both use the same connection.
+    private bool _canHearLeader;
+
     /// <summary>The number of reads waiting for a response.</summary>
     public int Count => _pending.Count;
 
@@ -30,6 +33,7 @@ internal sealed class ForwardedReads(CoreState state)
     /// <summary>Handles the leader's response. A response for an unknown read is ignored.</summary>
     public void OnResponse(ReadIndexResponse response)
     {
+        _canHearLeader = true;
         int position = _pending.FindIndex(pending => pending.Id == response.Id);
         if (position < 0)
         {
@@ -44,6 +48,19 @@ internal sealed class ForwardedReads(CoreState state)
         else
         {
             state.Output.Pending.ConfirmedReads.Add(new ConfirmedRead(response.Id, response.Index));
+        }
+    }
+
+    /// <summary>
+    /// Handles a heartbeat. A node that has just started may get entries before the leader has opened the connection
+    /// for heartbeats and responses. The responses until then are lost, so those reads fail, and the caller retries.
+    /// </summary>
+    public void OnHeartbeat()
+    {
+        if (!_canHearLeader)
+        {
+            _canHearLeader = true;
+            FailAll();
         }
     }
 

@@ -351,6 +351,7 @@ internal sealed class Follower(CoreState state) : Role(state)
             );
         }
 
+        _reads.OnHeartbeat();
         State.CommitTo(heartbeat.LeaderCommit);
 
         // CommitAtEcho is the leader's commit index without that cap. It also covers entries that this node has

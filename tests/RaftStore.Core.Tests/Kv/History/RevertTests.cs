@@ -244,8 +244,8 @@ public sealed class RevertTests
         KvOperations puts = new();
         puts.Put(new PutCommand("p/1"u8, Incompressible.Bytes(6000)));
         puts.Put(new PutCommand("p/2"u8, Incompressible.Bytes(6000)));
-        Put("p/1", Incompressible.Text(6000));
-        Put("p/2", Incompressible.Text(6000));
+        Put("p/1", Incompressible.Text(6001));
+        Put("p/2", Incompressible.Text(6001));
         long overwrite = Apply(new KvTransaction([], puts, new KvOperations()).ToBytes()).Revision;
 
         AssertRefused(KvStatus.RangeTooLarge, RevertCommand.Undo(Bytes.Of("p/1"), overwrite).ToBytes());

@@ -152,7 +152,7 @@ public sealed class ApplyProperties
     {
         KvStore first = new();
         KvStore second = new();
-        byte[] snapshot = SnapshotBytes.Write(second.Current);
+        byte[] snapshot = SnapshotBytes.WriteCompressed(second);
         foreach (Step step in log)
         {
             KvView before = first.Current;
@@ -169,7 +169,7 @@ public sealed class ApplyProperties
             );
             if (step.After == NodeEvent.Snapshot)
             {
-                snapshot = SnapshotBytes.Write(second.Current);
+                snapshot = SnapshotBytes.WriteCompressed(second);
             }
             else if (step.After == NodeEvent.Restart)
             {

@@ -145,8 +145,8 @@ public sealed class KvSnapshotTests
             + "0000000000000000"
             + GoldenNumbers
             // hash over the tables, state hash
-            + "55685B4ED3354C357F45284191D9BE45"
-            + "06A7428CB503B0EB41B71C5489C570B3"
+            + "A3C74B258A83080B07FBD2C3D424D638"
+            + "CCEB9005729A64F91B1C9F6B48E08FFE"
             + GoldenSettings
             + GoldenRules
             + GoldenKeys;

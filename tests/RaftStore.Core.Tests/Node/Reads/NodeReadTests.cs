@@ -111,6 +111,35 @@ public sealed class NodeReadTests
         Assert.Equal(RefusalReason.None, ReplicaCluster.Result(second));
     }
 
+    // Defect: a restarted node learned of the leader from its entries, and a read then waited half an election timeout.
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void ConfirmRead_BeforeTheControlConnectionIsOpen_CompletesSoonAfterIt(bool isOutgoing)
+    {
+        ReplicaCluster cluster = new(3);
+        TestNode leader = cluster.RunUntilLeader();
+        TestNode follower = cluster.Followers[0];
+        follower.Kill();
+        cluster.Commit(leader, "k", "v");
+        NodeId closedFrom = isOutgoing ? follower.Id : leader.Id;
+        NodeId closedTo = isOutgoing ? leader.Id : follower.Id;
+        cluster.Filter = (from, to, channel, _) => (from, to, channel) != (closedFrom, closedTo, PeerChannel.Control);
+        follower.Start();
+        leader.Replica.PeerConnected(follower.Id, PeerChannel.Bulk);
+        cluster.RunUntil(() => follower.Status.Leader == leader.Id, "the follower knows the leader");
+        ValueTask<RefusalReason> read = Confirm(cluster, follower);
+        cluster.Settle();
+        Assert.False(read.IsCompleted);
+
+        cluster.Filter = null;
+        cluster[closedFrom.Value].Replica.PeerConnected(closedTo, PeerChannel.Control);
+        cluster.Run(isOutgoing ? 0 : 200);
+        cluster.Settle();
+
+        Assert.Equal(RefusalReason.None, ReplicaCluster.Result(read));
+    }
+
     [Fact]
     public void WaitForRevision_FollowerAppliesLate_CompletesOnceApplied()
     {

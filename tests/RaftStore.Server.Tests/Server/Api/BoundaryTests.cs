@@ -179,7 +179,7 @@ public sealed class BoundaryTests
                 {
                     using HttpResponseMessage put = await server.Client.PutAsync(
                         $"/v1/kv?key64={key64}",
-                        new ByteArrayContent(new byte[10_000])
+                        new ByteArrayContent(Incompressible.Bytes(10_000))
                     );
                     await put.AssertSuccessAsync();
                 }

@@ -18,12 +18,12 @@ public sealed class QuotaApiTests
 
         for (int i = 0; i < 19; i++)
         {
-            await OkAsync(server, "PUT /v1/kv/a/1", new string('v', 5000));
+            await OkAsync(server, "PUT /v1/kv/a/1", Incompressible.Text(5000));
         }
 
         await ProblemAssert.IsAsync(
             ProblemType.QuotaReached,
-            await SendAsync(server, "PUT /v1/kv/a/1", new string('v', 5000))
+            await SendAsync(server, "PUT /v1/kv/a/1", Incompressible.Text(5000))
         );
         Assert.Contains("NOSPACE", await OkAsync(server, "POST /v3/maintenance/alarm", "{}"));
     }
@@ -33,8 +33,8 @@ public sealed class QuotaApiTests
     public async Task Revert_TooLargeForTheNodesQuota_IsRefusedAlone()
     {
         await using TestServer server = await TestServer.StartReadyAsync(("quota", "100000"));
-        await OkAsync(server, "PUT /v1/kv/a/large", new string('v', 60_000));
-        await OkAsync(server, "PUT /v1/kv/a/small", new string('v', 10_000));
+        await OkAsync(server, "PUT /v1/kv/a/large", Incompressible.Text(60_000));
+        await OkAsync(server, "PUT /v1/kv/a/small", Incompressible.Text(10_000));
         await OkAsync(server, "DELETE /v1/kv?prefix=a/");
 
         await ProblemAssert.IsAsync(

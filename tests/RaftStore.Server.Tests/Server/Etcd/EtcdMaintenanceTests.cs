@@ -73,7 +73,7 @@ public sealed class EtcdMaintenanceTests
         await AssertNoSpaceAsync(etcd, 200_000);
         Assert.False(await HasAlarmAsync(etcd, AlarmAction.Get));
 
-        long revision = await etcd.PutAsync("k", new string('v', 95_000));
+        long revision = await etcd.PutAsync("k", Incompressible.Text(95_000));
         Assert.True(
             await server.HasMetricAsync("raftstore_health_check_failing{check=\"quota\",impact=\"degraded\"} 1")
         );
@@ -103,7 +103,7 @@ public sealed class EtcdMaintenanceTests
         using EtcdCaller etcd = new(server.BaseAddress);
         using HttpRequestMessage put = new(HttpMethod.Put, "/v1/kv/k")
         {
-            Content = new ByteArrayContent(new byte[200_000]),
+            Content = new ByteArrayContent(Incompressible.Bytes(200_000)),
         };
         put.Headers.Add("Idempotency-Key", "once");
 
@@ -114,7 +114,10 @@ public sealed class EtcdMaintenanceTests
             ((int)refused.StatusCode, (string?)JsonNode.Parse(await refused.Content.ReadAsStringAsync())!["outcome"])
         );
         NodeHost host = server.Service<NodeHost>();
-        await host.Replica!.WriteAsync(new PutCommand("k"u8, new byte[200_000]).Encode(), host.Clock.NowMs + 60_000);
+        await host.Replica!.WriteAsync(
+            new PutCommand("k"u8, Incompressible.Bytes(200_000)).Encode(),
+            host.Clock.NowMs + 60_000
+        );
 
         await Eventually.HoldsAsync("the alarm is raised", () => HasAlarmAsync(etcd, AlarmAction.Get));
     }
@@ -134,7 +137,7 @@ public sealed class EtcdMaintenanceTests
             (StatusCode.ResourceExhausted, "etcdserver: mvcc: database space exceeded"),
             await etcd.RefusalAsync(
                 EtcdMethods.Put,
-                new PutRequest { Key = Bytes("more"), Value = new byte[valueBytes] }
+                new PutRequest { Key = Bytes("more"), Value = Incompressible.Bytes(valueBytes) }
             )
         );
 
