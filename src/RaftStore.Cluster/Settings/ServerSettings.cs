@@ -298,7 +298,7 @@ internal sealed record ServerSettings(FlagSet Flags)
             fallback: 12 * Hour,
             min: Second,
             max: 500 * Hour,
-            "How long a login lasts. Then clients log in again."
+            "How long a login lasts. On etcd's API, each call and each open stream extends a password login."
         );
 
     public ImmutableArray<string> IssuerTokenEntries { get; } =

@@ -100,6 +100,9 @@ internal sealed class Authenticator(
 
     private long NowMs => host.LeaderTimeMs;
 
+    /// <summary>How much longer than <c>--login-ttl</c> an extension lasts, so that few requests need one.</summary>
+    private int ExtensionMarginMs => (int)(settings.LoginMs / 8);
+
     private static Caller CallerOf(AuthAccount? account, Caller anonymous) =>
         account is null
             ? anonymous
@@ -184,21 +187,22 @@ internal sealed class Authenticator(
     }
 
     /// <summary>
-    /// Extends a login token's expiry to <c>--login-ttl</c> from now. Does nothing if the token is not valid on this
-    /// node.
+    /// Counts a token as in use until the cancellation, so that a password login does not expire under a program that
+    /// only listens. Nothing else is extended, and neither is a login that has ended.
     /// </summary>
-    public async ValueTask ExtendLoginAsync(string presented)
-    {
-        if (IsValid(HolderOf(TokenHash.Of(TokenIn(presented).ToString())), permissions.Rules))
+    public void KeepExtendingLogin(string presented, CancellationToken cancellationToken) =>
+        host.Supervisor.Start(Job.Request, async () =>
         {
-            await IdentifyAsync(
-                new Caller(Account: 0, Name: null, From: null),
-                permissions.Rules,
-                presented,
-                extendsLogin: true
-            );
-        }
-    }
+            while (!cancellationToken.IsCancellationRequested)
+            {
+                await host.DelayAsync(ExtensionMarginMs, cancellationToken).SuppressThrowing();
+                Caller holder = HolderOf(TokenHash.Of(TokenIn(presented).ToString()));
+                if (IsValid(holder, permissions.Rules))
+                {
+                    await IdentifyAsync(holder, permissions.Rules, presented, extendsLogin: true);
+                }
+            }
+        });
 
     private static ReadOnlySpan<char> TokenIn(string presented) =>
         (
@@ -207,15 +211,12 @@ internal sealed class Authenticator(
                 : presented
         ).Trim();
 
-    /// <summary>
-    /// Extends a login token's lifetime in the background. The new lifetime is 1/8 longer than the login TTL, so that
-    /// most later requests need not write another extension to the Raft log.
-    /// </summary>
+    /// <summary>Extends a login token's lifetime in the background, through the Raft log.</summary>
     private void Extend(ValidatedToken known)
     {
         long nowMs = NowMs;
         long extendedMs = Volatile.Read(ref known.ExtendedMs);
-        long expiresMs = nowMs + settings.LoginMs + (settings.LoginMs / 8);
+        long expiresMs = nowMs + settings.LoginMs + ExtensionMarginMs;
 
         // Only the request that wins the exchange proposes the extension. If that fails, the old expiry is put back, so
         // that a later request tries again.

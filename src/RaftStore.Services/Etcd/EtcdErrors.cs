@@ -166,6 +166,7 @@ internal static class EtcdErrors
             _ when type == ProblemType.UserNotFound => Precondition("user name not found"),
             _ when type == ProblemType.MemberNotFound => MemberNotFound(),
             _ when type == ProblemType.NotFound => Of(StatusCode.Unimplemented, "unknown method"),
+            _ when type == ProblemType.MethodNotAllowed => Of(StatusCode.Unimplemented, problem.Detail),
             _ when type == ProblemType.HostNotAllowed => Of(StatusCode.PermissionDenied, problem.Detail),
             _ when type == ProblemType.Unauthenticated && problem.IsTokenInvalid => new(
                 Of(StatusCode.Unauthenticated, "invalid auth token").Status,
@@ -180,6 +181,9 @@ internal static class EtcdErrors
             _ => Precondition(problem.Detail),
         };
     }
+
+    /// <summary>The JSON gateway has no such path. Over gRPC, an unknown method is <c>Unimplemented</c>.</summary>
+    public static RpcException UnknownPath() => new(new Grpc.Core.Status(StatusCode.NotFound, "Not Found"));
 
     /// <summary>Throws etcd's error for a problem, if there is one.</summary>
     public static void ThrowIfAny(Problem? problem)

@@ -35,7 +35,9 @@ internal sealed class EtcdErrorFormat : IErrorFormat
         {
             bool isStream =
                 context.GetEndpoint()?.Metadata.GetMetadata<EtcdMethod>() is { Method.Type: not MethodType.Unary };
-            WriteJson(context.Response, EtcdErrors.Of(problem), isStream);
+            RpcException error =
+                problem.Type == ProblemType.NotFound ? EtcdErrors.UnknownPath() : EtcdErrors.Of(problem);
+            WriteJson(context.Response, error, isStream);
         }
 
         return isJson;
@@ -159,20 +161,23 @@ internal sealed class EtcdErrorFormat : IErrorFormat
     private static void WriteJson(HttpResponse response, Status status, Action<Utf8JsonWriter> writeFields)
     {
         response.HttpContext.Items[JsonError] = status;
-        if (!response.HasStarted)
-        {
-            response.StatusCode = HttpStatus(status.StatusCode);
-            response.ContentType = MediaTypes.Json;
-        }
-
-        using (Utf8JsonWriter json = new(response.BodyWriter, ProblemWriter.Options))
+        ArrayBufferWriter<byte> body = new();
+        using (Utf8JsonWriter json = new(body, ProblemWriter.Options))
         {
             json.WriteStartObject();
             writeFields(json);
             json.WriteEndObject();
         }
 
-        response.BodyWriter.Write("\n"u8);
+        body.Write("\n"u8);
+        if (response.HasStarted)
+        {
+            response.BodyWriter.Write(body.WrittenSpan);
+            return;
+        }
+
+        response.StatusCode = HttpStatus(status.StatusCode);
+        FixedLengthBody.Write(response, MediaTypes.Json, body.WrittenSpan);
     }
 
     /// <summary>The HTTP status that etcd's JSON gateway uses for a gRPC code.</summary>

@@ -1,6 +1,7 @@
 using Grpc.Core;
 using RaftStore.Etcd;
 using RaftStore.Kv;
+using RaftStore.Server.Checks;
 using RaftStore.Server.Connections;
 using RaftStore.Server.Requests;
 
@@ -8,9 +9,14 @@ namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>
 /// Performs the same checks as etcd's gRPC interceptors, for learners and for clients that require a leader. The
-/// interceptor also ends open streams at shutdown, and when their credential ends.
+/// interceptor also ends open streams at shutdown, and when their credential ends. An open stream extends its login.
 /// </summary>
-internal sealed class EtcdInterceptor(NodeService node, Authorizer permissions, ServerSettings settings)
+internal sealed class EtcdInterceptor(
+    NodeService node,
+    Authenticator authenticator,
+    Authorizer permissions,
+    ServerSettings settings
+)
 {
     /// <summary>
     /// Clients set this metadata key to <c>true</c> so that their calls fail while there is no leader.
@@ -71,6 +77,14 @@ internal sealed class EtcdInterceptor(NodeService node, Authorizer permissions, 
         Task responding = handler(call with { Cancelled = end.Token });
         Task leaderLostOrCancelled = WaitForEndAsync(WantsLeader(context), end.Token);
         Caller caller = call.Service.Caller;
+
+        if (
+            caller.Login != UInt128.Zero
+            && RequestAuthenticator.CredentialsOf(context, ApiRequest.Of(context)) is { } token
+        )
+        {
+            authenticator.KeepExtendingLogin(token, end.Token);
+        }
 
         // An anonymous caller has no credential that could be revoked.
         Task revoked = caller.IsAuthenticated

@@ -86,11 +86,12 @@ internal sealed class EtcdMaintenanceService(
     /// Lists, raises or clears alarms. An alarm means that the store or a disk is full, or that this node's data is
     /// corrupt. Alarms normally clear when their cause is gone. The NOSPACE alarm stays active if an operator or
     /// <see cref="NodeQuota"/> has made the store read-only. As in etcd, the response names the alarm that the request
-    /// raised or cleared.
+    /// raised or cleared, with the request's member id.
     /// </summary>
     public async Task<AlarmResponse> AlarmAsync(EtcdCall call, AlarmRequest request)
     {
         bool activates = request.Action == AlarmAction.Activate;
+        ulong member = request.Action == AlarmAction.Get ? Self : request.MemberId;
         if (request.Action == AlarmAction.Get)
         {
             return ToResponse(
@@ -126,7 +127,7 @@ internal sealed class EtcdMaintenanceService(
             new()
             {
                 Header = node.Header(),
-                Alarms = [.. alarms.Select(alarm => new AlarmMember { MemberId = Self, Alarm = alarm })],
+                Alarms = [.. alarms.Select(alarm => new AlarmMember { MemberId = member, Alarm = alarm })],
             };
     }
 

@@ -1,6 +1,5 @@
 using Grpc.AspNetCore.Server.Model;
 using Grpc.Core;
-using RaftStore.Server.Checks;
 using RaftStore.Server.Requests;
 using RaftStore.Server.Responses;
 
@@ -20,7 +19,6 @@ internal sealed class EtcdMethodMapper(
     MessageMemoryLimiter memory,
     IErrorFormat errors,
     InternalErrorReporter internalErrors,
-    Authenticator authenticator,
     UnaryGrpcHandler unary
 ) : IServiceMethodProvider<EtcdMethodMapper>
 {
@@ -102,7 +100,7 @@ internal sealed class EtcdMethodMapper(
                         memory.LimitDecoding(method),
                         metadata,
                         (_, requests, responses, context) =>
-                            StreamAsync(context, call => handler(call, ExtendingLogin(call.Http!, requests), responses))
+                            StreamAsync(context, call => handler(call, requests, responses))
                     )
             )
         );
@@ -175,11 +173,6 @@ internal sealed class EtcdMethodMapper(
             RunsInline = true,
         };
 
-    private IAsyncStreamReader<T> ExtendingLogin<T>(HttpContext context, IAsyncStreamReader<T> requests) =>
-        RequestAuthenticator.CredentialsOf(context, ApiRequest.Of(context)) is { } token
-            ? new LoginExtendingReader<T>(requests, authenticator, token)
-            : requests;
-
     private EtcdMethod Add(RequiredPermission permission, EtcdMethod method)
     {
         _methods.Add(method);
@@ -231,26 +224,6 @@ internal sealed class EtcdMethodMapper(
                 new OperationCanceledException(),
             _ => EtcdErrors.OfExpected(exception) ?? EtcdErrors.Of(internalErrors.Report(exception)),
         };
-
-    /// <summary>
-    /// Counts each request on a stream as a use of its token. So a client that only renews a lease stays logged in, as
-    /// with etcd.
-    /// </summary>
-    private sealed class LoginExtendingReader<T>(
-        IAsyncStreamReader<T> requests,
-        Authenticator authenticator,
-        string token
-    ) : IAsyncStreamReader<T>
-    {
-        public T Current => requests.Current;
-
-        public async Task<bool> MoveNext(CancellationToken cancellationToken)
-        {
-            bool hasNext = await requests.MoveNext(cancellationToken);
-            await authenticator.ExtendLoginAsync(token);
-            return hasNext;
-        }
-    }
 
     /// <summary>Presents the messages of a JSON request as a stream.</summary>
     private sealed class ListStreamReader<T>(List<T> messages) : IAsyncStreamReader<T>

@@ -20,6 +20,14 @@ internal sealed class JsonGateway(
     /// <summary>The limit on a request body. In base64, a body is a third longer than its content.</summary>
     public BodyLimit BodyLimit { get; } = bytes => store.CheckTransactionAsync(bytes / 4 * 3);
 
+    /// <summary>Encodes a short message.</summary>
+    public static ReadOnlyMemory<byte> Encode<T>(T message)
+    {
+        ArrayBufferWriter<byte> body = new(256);
+        EtcdJson.Write(body, message);
+        return body.WrittenMemory;
+    }
+
     /// <summary>Serves a unary method.</summary>
     public async ValueTask<Problem?> CallAsync<TRequest, TResponse>(
         HttpContext context,
@@ -43,11 +51,7 @@ internal sealed class JsonGateway(
             );
             if (await MessageMemoryLimiter.HoldAsync(context, message, isJson: true))
             {
-                context.Response.ContentType = MediaTypes.Json;
-                await WriteLongAsync(context.Response, message);
-
-                // Flush here, so that the memory permit is held until the client has read the response.
-                await context.Response.BodyWriter.FlushAsync(context.RequestAborted);
+                await LongJsonResponse.SendAsync(context.Response, message);
                 return null;
             }
 
@@ -115,97 +119,6 @@ internal sealed class JsonGateway(
         {
             throw EtcdErrors.DeadlineExceeded();
         }
-    }
-
-    private static ReadOnlyMemory<byte> Encode<T>(T message)
-    {
-        ArrayBufferWriter<byte> body = new(256);
-        EtcdJson.Write(body, message);
-        return body.WrittenMemory;
-    }
-
-    /// <summary>
-    /// Writes a response only as fast as the client reads. A list that may be long (a transaction's results, or a
-    /// <see cref="DeferredKeyValueList"/>) is written as the last JSON field.
-    /// </summary>
-    private static async Task WriteLongAsync<T>(HttpResponse http, T response)
-    {
-        if (response is TxnResponse { Responses: [_, ..] operations } transaction)
-        {
-            await WriteListAsync(
-                http,
-                Encode(transaction with { Responses = null }),
-                "responses",
-                operations.ToAsyncEnumerable(),
-                operation => WriteAsync(http, operation)
-            );
-        }
-        else if (DeferredKeyValueList.In(response).FirstOrDefault() is { } deferred)
-        {
-            await WriteListAsync(
-                http,
-                Encode(response),
-                response is RangeResponse ? "kvs" : "prev_kvs",
-                deferred.ItemsAsync(http.HttpContext),
-                item =>
-                {
-                    EtcdJson.Write(http.BodyWriter, item);
-                    return Task.CompletedTask;
-                }
-            );
-        }
-        else
-        {
-            EtcdJson.Write(http.BodyWriter, response);
-        }
-    }
-
-    private static async Task WriteAsync(HttpResponse http, ResponseOp operation)
-    {
-        await (
-            operation switch
-            {
-                { ResponseRange: { } range } => WriteFieldAsync("response_range", range),
-                { ResponsePut: { } put } => WriteFieldAsync("response_put", put),
-                { ResponseDeleteRange: { } delete } => WriteFieldAsync("response_delete_range", delete),
-                _ => WriteFieldAsync("response_txn", operation.ResponseTxn),
-            }
-        );
-        http.BodyWriter.Write("}"u8);
-
-        Task WriteFieldAsync<T>(string name, T value)
-        {
-            Encoding.UTF8.GetBytes($"{{\"{name}\":", http.BodyWriter);
-            return WriteLongAsync(http, value);
-        }
-    }
-
-    /// <param name="head">
-    /// The rest of the response, serialized as a JSON object with at least one field. The list is added to the JSON
-    /// object as its last field.
-    /// </param>
-    private static async Task WriteListAsync<T>(
-        HttpResponse http,
-        ReadOnlyMemory<byte> head,
-        string name,
-        IAsyncEnumerable<T> elements,
-        Func<T, Task> write
-    )
-    {
-        // Leave out the closing brace.
-        http.BodyWriter.Write(head.Span[..^1]);
-        Encoding.UTF8.GetBytes($",\"{name}\":[", http.BodyWriter);
-        await foreach ((int i, T element) in elements.Index())
-        {
-            http.BodyWriter.Write(i == 0 ? ""u8 : ","u8);
-            await write(element);
-            if (!await http.SendAndYieldAsync())
-            {
-                throw new OperationCanceledException();
-            }
-        }
-
-        http.BodyWriter.Write("]}"u8);
     }
 
     /// <summary>Reads the body. An empty body is a request without fields.</summary>

@@ -310,39 +310,54 @@ public sealed class EtcdCornerTests : IAsyncLifetime
         );
     }
 
+    // aetcd 1.0.0rc3 does not log in again when its watch ends.
     [Fact]
-    public void Token_UsedOnlyOnAStream_OutlivesItsTimeToLive() =>
+    public void Login_OfAWatchThatOnlyListens_LastsUntilTheWatchEnds() =>
         SimulatedCluster.Run(
-            nodes: 1,
+            nodes: 3,
             flags => flags with { LoginMs = 4_000 },
             async cluster =>
             {
-                GrpcCaller etcd = cluster.Grpc();
-                await etcd.CallAsync(EtcdMethods.UserAdd, new AuthNameRequest { Name = "root", Password = "secret" });
-                await etcd.CallAsync(
-                    EtcdMethods.UserGrantRole,
-                    new UserGrantRoleRequest { User = "root", Role = "root" }
-                );
-                await etcd.CallAsync(EtcdMethods.AuthEnable, new EmptyRequest());
-                AuthenticateResponse login = await etcd.CallAsync(
-                    EtcdMethods.Authenticate,
-                    new AuthenticateRequest { Name = "root", Password = "secret" }
-                );
-                GrpcCaller streaming = cluster.Grpc(token: login.Token);
-                LeaseKeepAliveRequest renewal = new() { Id = 1 };
-                using var renewals = streaming.Open(EtcdMethods.LeaseKeepAlive, renewal);
-
-                for (int tenths = 0; tenths < 80; tenths++)
+                await EnableAuthAsync(cluster.Grpc());
+                GrpcCaller listener = await LogInAsync(cluster);
+                using (var watch = listener.Open(EtcdMethods.Watch, WatchOfK))
                 {
-                    Assert.NotNull(await renewals.ReadAsync());
-                    await cluster.DelayAsync(TimeSpan.FromMilliseconds(100));
-                    renewals.Write(renewal);
+                    Assert.True((await watch.ReadAsync())!.Created);
+                    await cluster.DelayAsync(TimeSpan.FromSeconds(20));
+                    GrpcCaller writer = await LogInAsync(cluster);
+                    await writer.CallAsync(EtcdMethods.Put, new PutRequest { Key = Bytes("k") });
+
+                    Assert.Single((await watch.ReadAsync())!.Events!);
                 }
 
-                Assert.Equal(
-                    0,
-                    (await streaming.CallAsync(EtcdMethods.Range, new RangeRequest { Key = Bytes("k") })).Count
+                await cluster.DelayAsync(TimeSpan.FromSeconds(6));
+                RpcException expired = await Assert.ThrowsAsync<RpcException>(() =>
+                    listener.CallAsync(EtcdMethods.Range, new RangeRequest { Key = Bytes("k") })
                 );
+                Assert.Equal(StatusCode.Unauthenticated, expired.StatusCode);
+            }
+        );
+
+    [Fact]
+    public void Login_ExtendedByAWatch_EndsWithANewPassword() =>
+        SimulatedCluster.Run(
+            nodes: 3,
+            flags => flags with { LoginMs = 4_000 },
+            async cluster =>
+            {
+                await EnableAuthAsync(cluster.Grpc());
+                GrpcCaller listener = await LogInAsync(cluster);
+                using var watch = listener.Open(EtcdMethods.Watch, WatchOfK);
+                await watch.ReadAsync();
+                await cluster.DelayAsync(TimeSpan.FromSeconds(10));
+
+                await listener.CallAsync(
+                    EtcdMethods.UserChangePassword,
+                    new UserChangePasswordRequest { Name = "root", Password = "another" }
+                );
+
+                RpcException ended = await Assert.ThrowsAsync<RpcException>(watch.ReadAsync);
+                Assert.Contains("the credential of this stream has ended", ended.Status.Detail);
             }
         );
 
@@ -437,5 +452,21 @@ public sealed class EtcdCornerTests : IAsyncLifetime
         await stream.CreateAsync(create);
         Assert.True((await stream.NextAsync()).Created);
         return stream;
+    }
+
+    private static WatchRequest WatchOfK => new() { CreateRequest = new WatchCreateRequest { Key = Bytes("k") } };
+
+    private static async Task EnableAuthAsync(GrpcCaller etcd)
+    {
+        await etcd.CallAsync(EtcdMethods.UserAdd, new AuthNameRequest { Name = "root", Password = "secret" });
+        await etcd.CallAsync(EtcdMethods.UserGrantRole, new UserGrantRoleRequest { User = "root", Role = "root" });
+        await etcd.CallAsync(EtcdMethods.AuthEnable, new EmptyRequest());
+    }
+
+    private static async Task<GrpcCaller> LogInAsync(SimulatedCluster cluster)
+    {
+        AuthenticateRequest root = new() { Name = "root", Password = "secret" };
+        AuthenticateResponse login = await cluster.Grpc().CallAsync(EtcdMethods.Authenticate, root);
+        return cluster.Grpc(token: login.Token);
     }
 }

@@ -141,6 +141,41 @@ public sealed class JsonGatewayTests(OneNode node) : IClassFixture<OneNode>
     public async Task Request_NoBody_IsOneWithoutFields(string path, string field) =>
         Assert.NotNull((await node.Client.PostAsync("/v3/" + path, content: null).JsonAsync())[field]);
 
+    // Net::Etcd 0.022 takes the first HTTP chunk for the whole body.
+    [Theory]
+    [InlineData(10)]
+    [InlineData(5000)]
+    [InlineData(OneNode.MaxValueBytes)]
+    public async Task Response_OfAnyLength_IsNotChunked(int valueBytes)
+    {
+        string key = OneNode.Key();
+        await node.Client.PutAsync($"/v1/kv/{key}", new ByteArrayContent(new byte[valueBytes]));
+        string range = $$"""{"request_range":{"key":"{{Base64(key)}}"} }""";
+
+        using HttpResponseMessage response = await node.Client.PostAsync(
+            "/v3/kv/txn",
+            new StringContent($$"""{"success":[{{range}},{{range}}]}""")
+        );
+
+        Assert.Null(response.Headers.TransferEncodingChunked);
+        JsonNode last = JsonNode.Parse(await response.Content.ReadAsStringAsync())!["responses"]![1]!;
+        Assert.Equal(
+            valueBytes,
+            Convert.FromBase64String((string)last["response_range"]!["kvs"]![0]!["value"]!).Length
+        );
+    }
+
+    // lua-resty-etcd counts any status from 500 against the endpoint's health.
+    [Fact]
+    public async Task Path_Unknown_Is404AsInEtcd()
+    {
+        using HttpResponseMessage response = await node.Client.PostAsync("/v3/kv/rag", new StringContent("{}"));
+
+        JsonNode error = JsonNode.Parse(await response.Content.ReadAsStringAsync())!;
+        Assert.Equal(HttpStatusCode.NotFound, response.StatusCode);
+        Assert.Equal((5, "Not Found"), ((int)error["code"]!, (string?)error["message"]));
+    }
+
     // etcd3gw 2.4.2 parses each HTTP chunk as one document. APISIX's client compares error.http_code with a number.
     [Fact]
     public async Task Watch_UntilTheNodeStops_IsOneChunkForEachMessage()
