@@ -42,11 +42,11 @@ internal sealed class ApplyContext(KvState state)
     internal KvResult Result { get; set; }
 
     /// <summary>
-    /// True once a transaction has passed the checks of quotas and cost for all its operations, which then skip their
-    /// own. A second check could fail halfway through the transaction, because the transaction's deletes add
-    /// tombstones.
+    /// True once a transaction has checked the quotas, the cost and the compressed values of all its operations, which
+    /// then skip their own checks. A second check could fail halfway through the transaction, because the transaction's
+    /// deletes add tombstones.
     /// </summary>
-    internal bool HasCheckedQuota { get; set; }
+    internal bool HasCheckedOperations { get; set; }
 
     /// <summary>The remaining budget for returning range items inline in the result.</summary>
     internal ResultSizeBudget Inline { get; set; }
@@ -72,7 +72,7 @@ internal sealed class ApplyContext(KvState state)
     {
         state.BeginEntry(index, clusterTimeMs);
         IsOpen = true;
-        HasCheckedQuota = false;
+        HasCheckedOperations = false;
         _contentHashes.Clear();
         Inline = ResultSizeBudget.Default;
         Meter.Reset(state.Limits.MaxRequestCost);

@@ -117,7 +117,7 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
         long count = state.Versions.CountLive(range);
 
         // A transaction has already paid for its range deletes.
-        if (!entry.HasCheckedQuota)
+        if (!entry.HasCheckedOperations)
         {
             state.Versions.ChargeDelete(range, entry.Meter);
         }

@@ -168,6 +168,9 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
         WriteGuard guard = Guard;
         ReadOnlyMemory<byte> inner = entry.Keep(Inner);
         UInt128 request = Hash128.Combine(Hash128.Of(Fence), KvCommand.Digest(Inner));
+
+        // The digest has decoded the command's blocks, even if it is now refused.
+        entry.State.DecodedBytes += KvCommand.UncompressedLength(Inner) - Inner.Length;
         return Idempotency.ApplyOnce(entry, Guard.OnceKey, Guard.Acknowledged, request, () =>
             ApplyFenced(entry, guard, inner.Span)
         );

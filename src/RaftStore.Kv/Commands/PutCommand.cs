@@ -297,20 +297,20 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
             return entry.Unchanged(status);
         }
 
-        // A transaction has checked the following four limits for all its puts together (HasCheckedQuota).
+        // A transaction has checked the following five things for all its puts together.
         // Check the prefix's quota first, so that a tenant's oversized put never marks the whole store as full.
-        if (state.Quotas.Count > 0 && !entry.HasCheckedQuota && CheckQuotas(state, was) is { } exceeded)
+        if (state.Quotas.Count > 0 && !entry.HasCheckedOperations && CheckQuotas(state, was) is { } exceeded)
         {
             return entry.Unchanged(KvStatus.PrefixQuotaReached) with { Quota = exceeded };
         }
 
-        if (!entry.HasCheckedQuota && !state.HasCapacityFor(GrowthBytes(was)))
+        if (!entry.HasCheckedOperations && !state.HasCapacityFor(GrowthBytes(was)))
         {
             return entry.Unchanged(KvStatus.QuotaReached);
         }
 
         if (
-            !entry.HasCheckedQuota
+            !entry.HasCheckedOperations
             && !state.Leases.Allow(state.Limits, state.Account, Lease.More(state.Leases, state.Account, was))
         )
         {
@@ -318,7 +318,7 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
         }
 
         if (
-            !entry.HasCheckedQuota
+            !entry.HasCheckedOperations
             && Lease.IsMove(was)
             && !state.Leases.HasRoom(state.Limits, Lease.Number, moreKeys: 1)
         )
@@ -326,8 +326,7 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
             return entry.Unchanged(KvStatus.LeaseFull);
         }
 
-        // A transaction has decoded its blocks too.
-        if (!entry.HasCheckedQuota && !entry.TryDecode(Key, Value))
+        if (!entry.HasCheckedOperations && !entry.TryDecode(Key, Value))
         {
             return entry.Unchanged(KvStatus.DamagedValue);
         }

@@ -222,7 +222,7 @@ internal readonly ref struct TransactionCommand(ReadOnlySpan<byte> encoded) : IC
         }
 
         // The totals have passed, so the operations skip their own checks of quotas. Execute runs at the yield.
-        entry.HasCheckedQuota = true;
+        entry.HasCheckedOperations = true;
         entry.Inline = cost.Inline;
         entry.ContinueWith(Execute(chosen, entry));
         yield return null;

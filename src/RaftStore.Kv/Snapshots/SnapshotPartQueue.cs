@@ -27,6 +27,7 @@ internal sealed class SnapshotPartQueue(
 
     private readonly Queue<(SnapshotPart Part, Task Done)> _loading = new();
     private readonly Stack<SnapshotPart> _free = new();
+    private long _loadingBytes;
     private VersionTotals _totals;
 
     /// <summary>The part to which versions are added.</summary>
@@ -53,7 +54,11 @@ internal sealed class SnapshotPartQueue(
         }
 
         _loading.Enqueue((part, done));
-        while (_loading.Count > MaxLoading || (_loading.Count > 0 && _loading.Peek().Done.IsCompleted))
+        _loadingBytes += part.LengthBytes;
+
+        // The limit is in bytes, because one long value makes a part larger than its capacity.
+        long maxBytes = (long)MaxLoading * partBytes;
+        while (_loadingBytes > maxBytes || (_loading.Count > 0 && _loading.Peek().Done.IsCompleted))
         {
             JoinOldest();
         }
@@ -103,8 +108,17 @@ internal sealed class SnapshotPartQueue(
             target.Append(store);
         }
 
-        part.Clear();
         _loading.Dequeue();
-        _free.Push(part);
+        _loadingBytes -= part.LengthBytes;
+        if (part.LengthBytes > 2 * partBytes)
+        {
+            // Otherwise every part could end up with a buffer for the longest value.
+            part.Dispose();
+        }
+        else
+        {
+            part.Clear();
+            _free.Push(part);
+        }
     }
 }

@@ -237,7 +237,7 @@ internal sealed class ServerMetrics(
             node.View?.CompactedRevision
         );
         AddWhenStarted("raftstore_store_keys", "Live keys.", () => node.View?.KeyCount);
-        AddWhenStarted("raftstore_store_bytes", "Bytes of keys and values, old versions included.", () =>
+        AddWhenStarted("raftstore_store_bytes", "Bytes of keys and uncompressed values, old versions included.", () =>
             node.View?.StoredBytes
         );
         AddWhenStarted("raftstore_store_cluster_time_seconds", "Cluster time of the last applied entry.", () =>

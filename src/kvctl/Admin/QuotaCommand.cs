@@ -168,7 +168,7 @@ internal static class QuotaCommand
         );
     }
 
-    private static string Size(long? bytes) => bytes is { } known ? TopCommand.Size(known).Trim() : "-";
+    private static string Size(long? bytes) => bytes is { } known ? TextFormat.Size(known) : "-";
 
     private sealed class PrefixArgument
     {

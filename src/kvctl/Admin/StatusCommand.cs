@@ -109,7 +109,7 @@ internal static class StatusCommand
         session.PrintWrapped(line);
     }
 
-    private static string Size(long? bytes) => TopCommand.Size(bytes).Trim();
+    private static string Size(long? bytes) => bytes is { } known ? TextFormat.Size(known) : "";
 
     /// <summary>
     /// Prints which data keys each member still needs. A member that does not respond may still need any key.

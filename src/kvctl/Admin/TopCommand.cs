@@ -31,8 +31,6 @@ internal static class TopCommand
     /// <summary>How long to count writes before the first table.</summary>
     private static readonly TimeSpan FirstInterval = TimeSpan.FromSeconds(1);
 
-    private static readonly string[] Units = ["B", "KiB", "MiB", "GiB", "TiB"];
-
     public static Command Create()
     {
         var interval = new DurationOption("--interval", "How often to poll the members, such as 500ms or 5s.", "1s");
@@ -170,23 +168,7 @@ internal static class TopCommand
 
     private static string Milliseconds(long? microseconds) => microseconds is { } some ? $"{some / 1000.0:0.0} ms" : "";
 
-    internal static string Size(long? bytes)
-    {
-        if (bytes is not { } size)
-        {
-            return "";
-        }
-
-        int unit = 0;
-        double number = size;
-        for (; number >= 1024 && unit < Units.Length - 1; unit++)
-        {
-            number /= 1024;
-        }
-
-        int decimals = number < 10 && unit > 0 ? 1 : 0;
-
-        // Pad the size to a fixed width, so that the columns do not move between refreshes.
-        return $"{Math.Round(number, decimals)} {Units[unit]}".PadRight("1023 MiB".Length);
-    }
+    /// <summary>A size of fixed width, so that the columns do not move between refreshes.</summary>
+    private static string Size(long? bytes) =>
+        bytes is { } known ? TextFormat.Size(known).PadRight("1023 MiB".Length) : "";
 }

@@ -23,7 +23,13 @@ internal sealed class BatchPipeline(Func<List<ImportChange>, Task<long?>> commit
     /// <summary>The keys of <see cref="_inFlight"/>.</summary>
     private readonly HashSet<ByteSequence> _keys = [];
 
-    /// <summary>Drops to 1 once the cluster has refused a transaction for its load.</summary>
+    /// <summary>
+    /// The keys of transactions that were repeated after an unknown outcome, with that failure. The first attempt may
+    /// still arrive, and would overwrite a later value.
+    /// </summary>
+    private readonly Dictionary<ByteSequence, RaftStoreException> _unsettled = [];
+
+    /// <summary>Drops to 1 once a transaction has failed in a way that the others may have caused.</summary>
     private int _limit = MaxInFlight;
 
     /// <summary>How many changes the cluster has confirmed.</summary>
@@ -37,6 +43,7 @@ internal sealed class BatchPipeline(Func<List<ImportChange>, Task<long?>> commit
     public async Task<bool> CommitAloneAsync(List<ImportChange> batch)
     {
         await DrainAsync();
+        ThrowIfUnsettled(batch);
         if (await commit(batch) is not { } revision)
         {
             return false;
@@ -58,6 +65,7 @@ internal sealed class BatchPipeline(Func<List<ImportChange>, Task<long?>> commit
             await FinishOldestAsync();
         }
 
+        ThrowIfUnsettled(batch);
         _keys.UnionWith(batch.Select(change => change.Key));
         _inFlight.Add(new SentBatch(batch, bytes, commit(batch)));
         if (_inFlight.Count > 1)
@@ -124,14 +132,41 @@ internal sealed class BatchPipeline(Func<List<ImportChange>, Task<long?>> commit
         {
             Count(oldest.Changes, await oldest.Result);
         }
-        catch (RaftStoreException refused)
-            when (refused is { Status: 429 or 503, Outcome: WriteOutcome.NotApplied } && oldest.HasOverlapped)
+        catch (RaftStoreException failure) when (failure.IsTransient && oldest.HasOverlapped)
         {
-            // The other transactions may have used up this client's share, so try again without them.
+            // The others may have used up the link, or this client's share of requests or connections.
             _limit = 1;
-            Task others = Task.WhenAll(_inFlight.Select(sent => sent.Result));
-            await others.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            Count(oldest.Changes, await commit(oldest.Changes));
+            await RepeatAloneAsync(oldest.Changes, failure);
+        }
+    }
+
+    private async Task RepeatAloneAsync(List<ImportChange> batch, RaftStoreException failure)
+    {
+        if (MayBeApplied(failure))
+        {
+            batch.ForEach(change => _unsettled[change.Key] = failure);
+        }
+
+        Task others = Task.WhenAll(_inFlight.Select(sent => sent.Result));
+        await others.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        try
+        {
+            Count(batch, await commit(batch));
+        }
+        catch (RaftStoreException) when (MayBeApplied(failure))
+        {
+            throw failure;
+        }
+    }
+
+    private void ThrowIfUnsettled(List<ImportChange> batch)
+    {
+        foreach (ImportChange change in batch)
+        {
+            if (_unsettled.TryGetValue(change.Key, out RaftStoreException? failure))
+            {
+                throw failure;
+            }
         }
     }
 

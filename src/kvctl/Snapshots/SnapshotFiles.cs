@@ -313,7 +313,7 @@ internal static class SnapshotFiles
             compacted revision  {backup.Facts.CompactedRevision}
             keys                {backup.Facts.Keys}
             versions            {backup.Facts.Versions}
-            bytes               {backup.Facts.StoredBytes} of keys and values, {backup.Metadata.LengthBytes} of file
+            bytes               {backup.Facts.StoredBytes} of keys and uncompressed values, {backup.Metadata.LengthBytes} of file
             state hash          {backup.Facts.StateHash}
 
             """
@@ -381,7 +381,7 @@ internal static class SnapshotFiles
         $"""
             restored revision {restored.Revision} of {DescribeSource(from, restored)}
             new cluster {plan.Cluster}, its only member {plan.Name}; its revision continues from {plan.Revision}
-            all earlier revisions are compacted
+            all earlier revisions are compacted; the store takes {TextFormat.Size(restored.LiveBytes)} of its quota
             start it:  {plan.StartCommand(target.Data, target.KeyFile.Path)}
 
             """;

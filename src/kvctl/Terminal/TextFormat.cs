@@ -8,6 +8,21 @@ internal static class TextFormat
     /// <summary>Formats a count with its noun, as in "1 key" or "2 keys".</summary>
     public static string Count(long count, string noun) => $"{count} {noun}{(count == 1 ? "" : "s")}";
 
+    /// <summary>A number of bytes in the largest unit that fits, such as <c>1.5 MiB</c>.</summary>
+    public static string Size(long bytes)
+    {
+        string[] units = ["B", "KiB", "MiB", "GiB", "TiB"];
+        int unit = 0;
+        double number = bytes;
+        for (; number >= 1024 && unit < units.Length - 1; unit++)
+        {
+            number /= 1024;
+        }
+
+        int decimals = number < 10 && unit > 0 ? 1 : 0;
+        return $"{Math.Round(number, decimals)} {units[unit]}";
+    }
+
     /// <summary>Quotes an argument of a suggested command line, unless a shell would leave it alone.</summary>
     public static string ShellWord(string text) =>
         text.Length > 0 && text.All(character => char.IsAsciiLetterOrDigit(character) || "/._-:".Contains(character))

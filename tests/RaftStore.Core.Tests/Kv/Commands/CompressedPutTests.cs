@@ -18,6 +18,19 @@ public sealed class CompressedPutTests : IDisposable
 
     public void Dispose() => _store.Dispose();
 
+    // Defect: a log of such retries was slow to replay, but never caused a snapshot.
+    [Fact]
+    public void Retry_ThatIsAnsweredFromMemory_CountsItsDecoding()
+    {
+        byte[] command = Once(PutCommand.Encode("k"u8, Zeros));
+        Apply(command);
+        long before = _store.DecodedBytes;
+
+        Apply(command);
+
+        Assert.InRange(_store.DecodedBytes - before, ValueBytes - command.Length, ValueBytes);
+    }
+
     [Fact]
     public void Put_ValueThatCompresses_CountsItsBlock()
     {

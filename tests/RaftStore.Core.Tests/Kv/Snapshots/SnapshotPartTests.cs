@@ -92,6 +92,34 @@ public sealed class SnapshotPartTests
         Assert.Equal(store.Current.Hash, loader.Check().StateHash);
     }
 
+    // Defect: each core held a long value, so a start took more memory than with one thread.
+    [Fact]
+    public void Load_ValuesLongerThanAllParts_AreLoadedOneAtATime()
+    {
+        using KvStore store = new();
+        for (byte key = 0; key < 4; key++)
+        {
+            ApplyToAll(PutCommand.Encode([key], new byte[8 * OffloadedPartBytes]), store);
+        }
+
+        Task previous = Task.CompletedTask;
+        KvSnapshotLoader loader = new(SnapshotLoadMode.Check)
+        {
+            PartBytes = OffloadedPartBytes,
+            Offload = call =>
+            {
+                Assert.True(previous.IsCompleted);
+                previous = Task.Delay(20).ContinueWith(_ => call(), TaskScheduler.Default);
+                return previous;
+            },
+        };
+
+        loader.Add(WriteCompressed(store));
+
+        Assert.Equal(store.Current.Hash, loader.Check().StateHash);
+        Assert.NotSame(Task.CompletedTask, previous);
+    }
+
     [Theory]
     [InlineData(SnapshotLoadMode.Load)]
     [InlineData(SnapshotLoadMode.Check)]

@@ -78,12 +78,15 @@ public sealed class BatchPipelineTests
         Assert.Equal((3, 1L), (_sent.Count, _pipeline.Done));
     }
 
-    [Fact]
-    public async Task Drain_RefusedForTheLoad_RepeatsItAloneAndStaysAlone()
+    // Defect: on a slow link, or with a low --client-connection-limit, every run of an import stopped at its start.
+    [Theory]
+    [InlineData(429, WriteOutcome.NotApplied)]
+    [InlineData(504, WriteOutcome.Unknown)]
+    public async Task Drain_FailedBesideOthers_RepeatsItAloneAndStaysAlone(int status, WriteOutcome outcome)
     {
         await _pipeline.SendAsync(Put("a"));
         await _pipeline.SendAsync(Put("b"));
-        _sent[0].SetException(Failure(429, WriteOutcome.NotApplied));
+        _sent[0].SetException(Failure(status, outcome));
 
         Task draining = _pipeline.DrainAsync();
         Assert.Equal(2, _sent.Count);
@@ -98,11 +101,30 @@ public sealed class BatchPipelineTests
         Assert.Equal((4, 2L), (_sent.Count, _pipeline.Done));
     }
 
+    [Fact]
+    public async Task Send_KeyOfATransactionThatMayStillArrive_StopsTheImport()
+    {
+        await _pipeline.SendAsync(Put("a"));
+        await _pipeline.SendAsync(Put("b"));
+        RaftStoreException unknown = Failure(504, WriteOutcome.Unknown);
+        _sent[0].SetException(unknown);
+        _sent[1].SetResult(5);
+
+        Task again = _pipeline.SendAsync(Put("a"));
+        (await WaitForAsync(2)).SetResult(6);
+
+        Assert.Same(unknown, await Assert.ThrowsAsync<RaftStoreException>(() => again));
+        Assert.Equal(3, _sent.Count);
+    }
+
     private static List<ImportChange> Put(string key, int valueBytes = 1) =>
         [new ImportChange(Encoding.UTF8.GetBytes(key), new byte[valueBytes])];
 
     private static RaftStoreException Failure(int status, WriteOutcome outcome) =>
-        new(RaftStoreErrorCode.Timeout, outcome, "failed") { Status = status };
+        new(status == 413 ? RaftStoreErrorCode.ValueTooLarge : RaftStoreErrorCode.Timeout, outcome, "failed")
+        {
+            Status = status,
+        };
 
     private Task<long?> Commit(List<ImportChange> batch)
     {

@@ -295,6 +295,7 @@ public sealed class SnapshotCommandTests : IDisposable
         Assert.All(ran, one => one.AssertOk());
         Assert.StartsWith($"saved revision 3 to {File}: ", ran[0].Text);
         Assert.StartsWith("restored revision 3 of cluster 00000000000000ab: 2 keys\n", ran[1].Text);
+        Assert.Matches(@"the store takes \d+ B of its quota", ran[1].Text);
     }
 
     // As in a container with a read-only root file system. The variable needs a process of its own.
