@@ -109,7 +109,11 @@ public sealed class SnapshotPartTests
             Offload = call =>
             {
                 Assert.True(previous.IsCompleted);
-                previous = Task.Delay(20).ContinueWith(_ => call(), TaskScheduler.Default);
+                previous = Task.Run(() =>
+                {
+                    Thread.SpinWait(1_000_000);
+                    call();
+                });
                 return previous;
             },
         };

@@ -93,12 +93,7 @@ public sealed class OperatorCaseTests
         )
         {
             Assert.Equal(
-                (
-                    path,
-                    path[..2] != "/v" ? 200
-                    : path[2] == '1' ? 404
-                    : 501
-                ),
+                (path, path.StartsWith("/v") ? 404 : 200),
                 (path, (await probe.SendJsonAsync(HttpMethod.Get, path, null)).Status)
             );
         }

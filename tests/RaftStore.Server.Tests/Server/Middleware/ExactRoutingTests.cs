@@ -81,10 +81,8 @@ public sealed class ExactRoutingTests(OneNode node) : IClassFixture<OneNode>
             using HttpRequestMessage request = new(new HttpMethod(route.Methods[0]), new Uri(probes, route.Path));
             using HttpResponseMessage response = await server.Client.SendAsync(request);
             bool isServed = route.Path.Split('/')[1] is "metrics" or "livez" or "readyz" or "health";
-            HttpStatusCode unknown = route.Path.StartsWith("/v3")
-                ? HttpStatusCode.NotImplemented
-                : HttpStatusCode.NotFound;
-            Assert.Equal((route.Path, isServed ? HttpStatusCode.OK : unknown), (route.Path, response.StatusCode));
+            HttpStatusCode expected = isServed ? HttpStatusCode.OK : HttpStatusCode.NotFound;
+            Assert.Equal((route.Path, expected), (route.Path, response.StatusCode));
         }
     }
 }

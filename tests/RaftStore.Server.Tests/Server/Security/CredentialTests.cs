@@ -166,11 +166,13 @@ public sealed class CredentialTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void EtcdStreams_LoginEnds_AreUnavailable(bool isReset) =>
+    public void EtcdStreams_LoginIsResetOrTokenExpires_AreUnavailable(bool isReset) =>
         Run(
             async (cluster, accounts, follower) =>
             {
-                string ada = await accounts.LogInAsync("ada");
+                string ada = isReset
+                    ? await accounts.LogInAsync("ada")
+                    : await accounts.MakeTokenAsync("ada", ttl: "10s");
                 using var watch = cluster
                     .Grpc(follower, ada)
                     .Open(EtcdMethods.Watch, new WatchRequest { CreateRequest = new() { Key = "ada/k"u8.ToArray() } });
