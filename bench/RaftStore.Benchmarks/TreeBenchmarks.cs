@@ -78,7 +78,7 @@ public class TreeBenchmarks
         _store.Append(
             was,
             key,
-            _value,
+            new StoredValue(_value),
             new VersionMetadata(was.Live?.CreateRevision ?? _revision, _revision, (was.Live?.Version ?? 0) + 1, 0, 0)
         );
     }
