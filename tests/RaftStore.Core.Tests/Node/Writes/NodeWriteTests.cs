@@ -2,7 +2,6 @@ using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Node.Tests.Harness;
 using RaftStore.Raft;
-using RaftStore.Raft.Log;
 
 namespace RaftStore.Node.Tests.Writes;
 
