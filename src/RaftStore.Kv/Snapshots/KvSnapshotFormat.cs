@@ -202,7 +202,8 @@ internal static class KvSnapshotFormat
         VersionMetadata stamp = version.Stamp;
         target.WriteFields(stamp.CreateRevision, stamp.ModRevision, stamp.Version, stamp.Lease, stamp.ClusterTimeMs);
         StoredValue value = version.StoredValue;
-        uint flags = (stamp.Attribution.IsKnown ? AttributedFlag : 0) | (value.IsCompressed ? CompressedFlag : 0);
+        uint flags = stamp.Attribution.IsKnown ? AttributedFlag : 0;
+        flags |= value.IsCompressed ? CompressedFlag : 0;
         BinaryPrimitives.WriteUInt32LittleEndian(target[ValueBytesAt..], (uint)value.Bytes.Length | flags);
         BinaryPrimitives.WriteInt32LittleEndian(target[OrdinalAt..], stamp.Ordinal);
         if (stamp.Attribution.IsKnown)
