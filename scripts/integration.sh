@@ -12,17 +12,17 @@
 #
 # After a change, run the suites of its folder (src/RaftStore.NAME is NAME):
 #
-#   Raft, Storage, Kv, Node    Simulator Mutants Native Extended Upgrade
+#   Raft, Storage, Kv, Node    Simulator Mutants Native Extended Upgrade Wine
 #   Cluster                    Simulator Mutants Processes Native Pods Failover
 #   Services, Server, Etcd     Simulator Mutants Processes Native Extended
 #                              Differential Kubernetes Vault Issuers Monitoring
-#                              Conversations Hostile
+#                              Conversations Hostile Consumers
 #   Server/ui                  Dashboard
 #   Backup                     Simulator Backups
 #   Verification               Simulator Extended
 #   Client, Contracts, and
 #   the other libraries        Simulator Processes Extended Packages Analyzers
-#   kvctl, raftstore           Processes Native Extended
+#   kvctl, raftstore           Processes Native Extended Packages Wine
 #   scripts                    Processes Extended
 #   deploy                     Processes Release Install Helm Monitoring
 #   docs                       Processes Extended Site, and any suite below that
@@ -45,6 +45,8 @@
 #   Backups       backups to MinIO, SeaweedFS, Garage and rclone, from
 #                 conda-forge: restores, TLS, versioning, Object Lock, web
 #                 identity, and targets that hang, die or fill up
+#   Consumers     RabbitMQ, MinIO, Ansible and Nextcloud's signaling server, while
+#                 the store loses its leader and restarts
 #   Conversations clients stall and leave around the timeouts of three nodes
 #                 with TLS, for CONVERSATION_SECONDS=N (1800) from SEED=N; needs
 #                 the native build and half an hour, so it runs only if named
@@ -73,8 +75,9 @@
 #                 their keys rotate; single sign-on in Chromium
 #   Kubernetes    kubeadm's checks, kube-apiserver and the controller manager;
 #                 objects and users move from etcd and back in snapshot files
-#   Packages      packs the libraries, builds programs from the packages alone,
-#                 also for .NET 8, and runs the sample with Aspire
+#   Packages      packs the libraries and kvctl, builds programs from the packages
+#                 alone, also for .NET 8, and runs the sample with Aspire; builds
+#                 the programs for macOS
 #   Pods          nodes in network namespaces: DNS names, IPv4 and IPv6,
 #                 certificates, nginx and HAProxy; needs root
 #   Monitoring    Prometheus scrapes a cluster, and runs our alerts and queries;
@@ -87,6 +90,8 @@
 #   Upgrade       a rolling upgrade to a next version that only this suite
 #                 builds, and the way back
 #   Vault         Vault moves its storage from Consul, and fails over
+#   Wine          the .NET SDK for Windows, from conda-forge, installs kvctl under
+#                 Wine, and runs a cluster and the core's tests there; needs root
 #   Zones         real delay between network namespaces: slow leaders, zones,
 #                 what distance costs, and ten minutes of overload
 #                 (OVERLOAD_SECONDS=N); needs root and an idle machine, so it
@@ -115,6 +120,7 @@ Mutants       default  anyone  run_mutants
 Native        default  anyone  need_native test_clusters
 Extended      default  anyone  need_native need_extended_tools test_extended
 Backups       default  anyone  need_s3 test_suite
+Consumers     default  anyone  need_consumers test_suite
 Dashboard     default  anyone  need_chromium test_suite
 Differential  default  anyone  need_etcd test_suite
 Failover      default  anyone  need_etcd test_suite
@@ -127,6 +133,7 @@ Pods          default  root    need_etcd need_pod_tools test_suite
 Site          default  anyone  build_site
 Upgrade       default  anyone  need_next_version test_suite
 Vault         default  anyone  need_vault test_suite
+Wine          default  root    need_nuget_packages need_wine test_suite
 Analyzers     default  anyone  run_analyzers
 Conversations named    anyone  need_native test_suite
 Costs         named    anyone  need_native test_suite
@@ -212,6 +219,48 @@ need_chromium() { has chromium || require_packages chromium fonts-inter; }
 need_pod_tools() { from_debian ip:iproute2 nft:nftables curl:curl openssl:openssl nginx:nginx haproxy:haproxy; }
 need_wirefilter() { from_debian ip:iproute2 nft:nftables wirefilter:vde2; }
 
+need_consumers() {
+  from_conda consumers 'rabbitmq-server minio mc' rabbitmq-server=4.2.5 minio-server=2025.01.20.14.49.07 minio-client
+  require_packages ansible python3-etcd3
+  PATH=$PATH:$tools/signaling/usr/bin
+  has nextcloud-spreed-signaling-server || unpack_unstable "$tools/signaling" nextcloud-spreed-signaling
+}
+
+# Writes the command $1, which runs the program $2 of Debian 13's Wine with that system's libraries.
+write_wine_command() {
+  mkdir -p "$tools/wine-commands"
+  cat >"$tools/wine-commands/$1" <<EOF
+#!/bin/sh
+exec unshare --mount sh -c 'mount --bind "$tools/wine-debian/usr" /usr && exec "\$@"' sh /usr/lib/wine/$2 "\$@"
+EOF
+  chmod +x "$tools/wine-commands/$1"
+}
+
+# Under Debian 12's Wine 8, .NET 10 hangs now and then.
+need_wine() {
+  local sdk=$tools/windows-sdk
+  DEBIAN=trixie bootstrap_debian "$tools/wine-debian" --variant=essential --include=wine,wine64
+  write_wine_command wine wine64
+  write_wine_command wineserver wineserver64
+  PATH=$tools/wine-commands:$PATH
+  if [[ ! -f $sdk/dotnet/dotnet.exe ]]; then
+    has micromamba || die 1 "Install micromamba (https://mamba.readthedocs.io)."
+    say "Installing the .NET SDK for Windows …"
+    micromamba create -q -y -p "$sdk" -c conda-forge --platform win-64 dotnet-sdk=10.0.100 dotnet-aspnetcore=10.0.0
+  fi
+
+  # Wine gets a directory of its own, so that the tests can end all of its processes.
+  export WINEPREFIX=$tools/wine WINEDEBUG=-all WINEPATH=Z:$sdk/dotnet DOTNET_ROOT_X64=Z:$sdk/dotnet
+  if [[ ! -d $WINEPREFIX ]]; then
+    # On later versions of Windows, .NET hashes passwords with a function that Wine lacks.
+    WINEDLLOVERRIDES=mscoree,mshtml= wine winecfg -v win7
+    wineserver --wait
+  fi
+
+  # Otherwise a program that crashes would wait in the debugger.
+  export WINEDLLOVERRIDES=winedbg.exe=d
+}
+
 need_oidc_provider() {
   from_debian node:nodejs npm:npm
   export OIDC_PROVIDER=$tools/oidc/node_modules/oidc-provider/lib/index.js
@@ -264,7 +313,7 @@ need_nuget_packages() {
   if is_fresh dist/SHA256SUMS; then
     cp -R dist "$BUILD_DIR/packages"
   else
-    DIST=$BUILD_DIR/packages scripts/package.sh --libraries >/dev/null
+    with_build_lock quietly dotnet pack -p:PackageOutputPath="$BUILD_DIR/packages/nuget"
   fi
 }
 
@@ -370,7 +419,7 @@ touch "$results/started"
 
 say "Building …"
 project=tests/RaftStore.Integration
-[[ ! ${suites[*]} =~ Processes|Native|Extended ]] || project=RaftStore.sln
+[[ ! ${suites[*]} =~ Processes|Native|Extended|Wine ]] || project=RaftStore.sln
 with_build_lock dotnet_build "$project" -c Release >&2
 
 add_row suite passed failed skipped min:s result

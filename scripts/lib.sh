@@ -58,14 +58,14 @@ require_packages() {
   apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
 }
 
-# Writes Debian 12 to directory $1, unless that exists. The other arguments are options of mmdebstrap.
+# Writes Debian to directory $1, unless that exists. DEBIAN names the release, and the other arguments are options of mmdebstrap.
 bootstrap_debian() {
   [[ ! -d $1 ]] || return 0
   require_packages mmdebstrap debian-archive-keyring
-  say "Downloading Debian 12 into $1 …"
+  say "Downloading Debian ${DEBIAN:-bookworm} into $1 …"
   rm -rf "$1.tmp"
   mkdir -p "${1%/*}"
-  mmdebstrap --quiet "${@:2}" bookworm "$1.tmp" && mv "$1.tmp" "$1"
+  mmdebstrap --quiet "${@:2}" "${DEBIAN:-bookworm}" "$1.tmp" && mv "$1.tmp" "$1"
 }
 
 # This machine's architecture, as .NET names it.

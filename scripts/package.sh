@@ -5,32 +5,28 @@
 # warning is an error.
 #
 #   scripts/package.sh [--no-build] [--host-only]
-#   scripts/package.sh --libraries
 #   scripts/package.sh --stand-ins=DIR
 #
 #   --no-build    packages the programs that scripts/native.sh last published
 #   --host-only   on x64, leaves out arm64
-#   --libraries   only packs the libraries into dist/nuget, and updates
-#                 SHA256SUMS; this needs nothing but the .NET SDK
 #   --stand-ins   for tests: only builds and lints this machine's Debian package,
 #                 in DIR, from the files raftstore, kvctl and THIRD-PARTY-NOTICES
 #                 that are there
 #
+# The NuGet packages alone need only the .NET SDK: run "dotnet pack".
 # Build a release on Debian 12: programs that are linked on a later system may
 # need a later glibc. As root, the script installs the tools that are missing.
-# DIST=DIR is where --libraries writes instead of dist/.
 # DEBEMAIL='NAME <ADDRESS>' is the packages' maintainer; the default is the
 # author of the last commit.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-only_libraries=false stand_ins='' native_options=() archs=("$(host_arch)")
+stand_ins='' native_options=() archs=("$(host_arch)")
 [[ ${archs[0]} == arm64 ]] || archs+=(arm64)
 for argument; do
   case $argument in
     --no-build) native_options=(--no-build) ;;
     --host-only) archs=("$(host_arch)") ;;
-    --libraries) only_libraries=true ;;
     --stand-ins=?*) stand_ins=$(cd "${argument#*=}" && pwd) ;;
     -h | --help) usage && exit 0 ;;
     *) die "$USAGE" "Unknown option '$argument'; see scripts/package.sh --help." ;;
@@ -122,38 +118,14 @@ write_deb() {
   lintian --allow-root --fail-on error,warning "$dist/raftstore_${version}_$arch.deb"
 }
 
-# Packs kvctl for one runtime (--runtime RID). Without that option, it packs the package that points to the others.
-pack_tool() {
-  quietly dotnet pack "$REPO/src/kvctl" -p:PublishAot=true -p:NativeToolDirectory="$work/tool" -p:ToolPackageRuntimeIdentifiers="\"$runtimes\"" \
-    -p:Version="$version" --output "$dist/nuget" "$@"
-}
-
-write_tool() {
-  local arch
-  for arch in "${archs[@]}"; do
-    install -D -t "$work/tool" "$(native_dir "$arch")/kvctl" "$work/THIRD-PARTY-NOTICES"
-    pack_tool --runtime "linux-$arch"
-  done
-  pack_tool
+# Packs the libraries and kvctl's tool. With ContinuousIntegrationBuild, the symbols hold no path of this machine.
+write_nuget_packages() {
+  quietly dotnet pack -p:PackageOutputPath="$dist/nuget" -p:ContinuousIntegrationBuild=true -p:ThirdPartyNotices="$work/THIRD-PARTY-NOTICES"
   quietly dotnet tool install RaftStore.Kvctl --version "$version" --source "$dist/nuget" --tool-path "$work/installed"
-  [[ $("$work/installed/kvctl" --version) == "$("$host/kvctl" --version)" ]] || die 1 "The installed .NET tool is not the kvctl that was packed."
+  [[ $("$work/installed/kvctl" --version) == "$("$host/kvctl" --version)" ]] || die 1 "The .NET tool has another version than the native kvctl."
 }
 
-# Packs every project that sets ShipAsPackage (src/Package.targets) into $dist/nuget. The arguments are options of "dotnet pack".
-write_libraries() {
-  local filter=$BUILD_DIR/libraries.slnf projects
-  projects=$(grep -l '<ShipAsPackage>' src/*/*.csproj | sed 's/.*/"&"/' | paste -s -d , -)
-  echo "{ \"solution\": { \"path\": \"../RaftStore.sln\", \"projects\": [$projects] } }" >"$filter"
-  say "Packing the libraries …"
-  quietly dotnet pack "$filter" -c Release --output "$dist/nuget" "$@"
-}
-
-write_checksums() (
-  sum=(sha256sum)
-  command -v sha256sum >/dev/null || sum=(shasum -a 256)
-  shopt -s nullglob
-  cd "$dist" && "${sum[@]}" -- *.* nuget/* >SHA256SUMS
-)
+write_checksums() (cd "$dist" && sha256sum -- *.* nuget/* >SHA256SUMS)
 
 package() {
   local program arch
@@ -170,10 +142,8 @@ package() {
     write_archive "$arch" "$(native_dir "$arch")"
     write_deb "$arch"
   done
-  say "Packing the .NET tool …"
-  write_tool
-  # With ContinuousIntegrationBuild, the symbols hold no path of this machine.
-  write_libraries -p:ContinuousIntegrationBuild=true -p:ThirdPartyNotices="$work/THIRD-PARTY-NOTICES"
+  say "Packing the libraries and the .NET tool …"
+  write_nuget_packages
   write_checksums
   rm -rf "$REPO/dist"
   mv "$dist" "$REPO/dist"
@@ -189,17 +159,6 @@ package_stand_ins() {
 
 require_dotnet
 umask 022
-if $only_libraries; then
-  dist=${DIST:-$REPO/dist}
-  mkdir -p "$dist"
-  dist=$(cd "$dist" && pwd)
-  cd "$REPO"
-  with_build_lock write_libraries
-  write_checksums
-  du -h "$dist"/nuget/*.nupkg
-  exit 0
-fi
-
 require_packages build-essential debhelper git jq lintian lowdown
 cd "$REPO"
 if [[ -z $stand_ins ]]; then

@@ -26,6 +26,28 @@ jobs:
       - name: Check the format, build with warnings as errors, and run the quick tier
         run: .ci/run
 
+  # These systems are only for development. docs/platforms.md says what has been tested on them.
+  laptop:
+    strategy:
+      fail-fast: false
+      matrix:
+        system: [windows-latest, macos-latest]
+    runs-on: ${{ matrix.system }}
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
+        with:
+          persist-credentials: false
+      - uses: actions/setup-dotnet@d4c94342e560b34958eacfc5d055d21461ed1c5d # v5.0.0
+        with:
+          global-json-file: global.json
+      - name: Start a cluster with TLS
+        run: dotnet run --project src/kvctl -- cluster up --tls
+      - name: Delete it
+        run: dotnet run --project src/kvctl -- cluster wipe
+      - name: Run the quick tier
+        run: dotnet test
+
   lint:
     runs-on: ubuntu-24.04
     timeout-minutes: 10

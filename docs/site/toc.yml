@@ -6,6 +6,7 @@ items:
   expanded: true
   items:
   - { name: Run a local cluster, href: ../local-cluster.md }
+  - { name: Develop on Windows or macOS, href: ../platforms.md }
   - { name: Three nodes with TLS, href: ../tls.md }
   - { name: "Users, roles and tokens", href: ../users.md }
   - { name: Log in without a password, href: ../issuers.md }

@@ -20,7 +20,7 @@ public enum RulesVersion
     OldestRestorable = 16,
 
     /// <summary>The oldest version that this build runs. Data directories of older versions are refused.</summary>
-    Oldest = 18,
+    Oldest = 19,
 
     /// <summary>The newest version that this build supports.</summary>
     Latest = Oldest,

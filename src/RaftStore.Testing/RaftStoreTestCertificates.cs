@@ -3,6 +3,7 @@ using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using RaftStore.Cluster.Settings;
+using RaftStore.Contracts.Tls;
 
 namespace RaftStore.Testing;
 
@@ -120,7 +121,7 @@ public sealed class RaftStoreTestCertificates : IDisposable
         return new SslClientAuthenticationOptions
         {
             ClientCertificateContext = SslStreamCertificateContext.Create(
-                X509Certificate2.CreateFromPem(certificate, key),
+                PemCertificate.Load(certificate, key),
                 null,
                 offline: true
             ),

@@ -96,7 +96,7 @@ internal static class CommandRunner
                 ClusterCommand.Create(RunAsync),
                 ChaosCommand.Create(),
                 BenchCommand.Create(),
-                CheckCommand.Create(),
+                CheckCommand.Create(RunAsync),
                 ContextCommand.Create(),
                 CompletionCommand.Create(),
                 CommandHelp.CreateOptions()

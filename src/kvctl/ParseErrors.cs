@@ -164,7 +164,7 @@ internal static class ParseErrors
             .CommandResult.Tokens.Select(token => token.Value)
             .Concat(parsed.UnmatchedTokens);
         string prefix = arguments.FirstOrDefault(word => word != option, "PREFIX");
-        return $"unknown option '{option}'; for all keys with a prefix, use kvctl {meant} {Terminal.TextFormat.ShellWord(prefix)}";
+        return $"unknown option '{option}'; for all keys with a prefix, use kvctl {meant} {Terminal.ShellSyntax.Word(prefix)}";
     }
 
     /// <summary>

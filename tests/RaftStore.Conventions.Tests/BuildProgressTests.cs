@@ -8,6 +8,8 @@ namespace RaftStore.Conventions.Tests;
 /// </summary>
 public sealed class BuildProgressTests
 {
+    public BuildProgressTests() => Requires.Unix("it runs bash");
+
     [Fact]
     public async Task Build_StillRunning_ReportsOnStandardErrorAndKeepsItsExitCode()
     {

@@ -9,7 +9,11 @@ public sealed class ScriptArgumentTests : IDisposable
 {
     private readonly TempDirectory _programs = new();
 
-    public ScriptArgumentTests() => File.CreateSymbolicLink(_programs.PathOf("dotnet"), "/bin/false");
+    public ScriptArgumentTests()
+    {
+        Requires.Linux("it runs the scripts with /bin/false as dotnet");
+        File.CreateSymbolicLink(_programs.PathOf("dotnet"), "/bin/false");
+    }
 
     [Theory]
     [InlineData("bench.sh", "--nosuch")]

@@ -6,6 +6,25 @@ namespace RaftStore.TestKit;
 /// <summary>Skips the running test, with the reason, if this machine lacks something that the test needs.</summary>
 public static class Requires
 {
+    /// <summary>Requires Linux.</summary>
+    /// <param name="why">What the test uses, as a clause for the skip reason.</param>
+    public static void Linux(string why) =>
+        Assert.SkipUnless(OperatingSystem.IsLinux(), $"This test needs Linux: {why}.");
+
+    /// <summary>Requires Linux or macOS.</summary>
+    /// <param name="why">What the test uses, as a clause for the skip reason.</param>
+    public static void Unix(string why) =>
+        Assert.SkipWhen(OperatingSystem.IsWindows(), $"This test does not run on Windows: {why}.");
+
+    /// <summary>Requires Linux or macOS if the program is one of their basic tools.</summary>
+    public static void UnixIfNamed(string program)
+    {
+        if (program is "bash" or "env" or "mkfifo" or "sh")
+        {
+            Unix($"it runs {program}");
+        }
+    }
+
     /// <summary>Requires programs on the <c>PATH</c>.</summary>
     public static void Programs(params string[] programs)
     {

@@ -160,20 +160,10 @@ internal sealed class PemFiles
     private static SslStreamCertificateContext ParseIdentity(string[] texts, SslStreamCertificateContext? inUse)
     {
         X509Certificate2Collection chain = Certificates(texts[0]);
-        X509Certificate2 own = X509Certificate2.CreateFromPem(texts[0], texts[1]);
+        X509Certificate2 own = PemCertificate.Load(texts[0], texts[1]);
         if (inUse is not null && DescribeDates(inUse.TargetCertificate) is null && DescribeDates(own) is { } dates)
         {
             throw new CryptographicException($"the new certificate {dates}");
-        }
-
-        if (OperatingSystem.IsWindows())
-        {
-            // Windows' TLS stack cannot use a key that exists only in memory.
-#if NET9_0_OR_GREATER
-            own = X509CertificateLoader.LoadPkcs12(own.Export(X509ContentType.Pkcs12), password: null);
-#else
-            own = new X509Certificate2(own.Export(X509ContentType.Pkcs12));
-#endif
         }
 
         return SslStreamCertificateContext.Create(own, [.. chain.Skip(1)], offline: true);

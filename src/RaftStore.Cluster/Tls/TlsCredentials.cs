@@ -49,7 +49,7 @@ internal sealed record TlsCredentials(SslStreamCertificateContext Certificate, X
             throw new CryptographicException("Its key is encrypted: remove the password with 'openssl pkey'");
         }
 
-        X509Certificate2 own = X509Certificate2.CreateFromPem(certificate, key);
+        X509Certificate2 own = PemCertificate.Load(certificate, key);
         X509Certificate2Collection? trusted = null;
         if (authorities is not null)
         {

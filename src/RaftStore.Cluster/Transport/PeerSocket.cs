@@ -59,7 +59,12 @@ internal sealed class PeerSocket : IDisposable
         try
         {
             BeginConnect(socket, target);
-            if (!socket.Poll(TimeSpan.FromMilliseconds(timeoutMs), SelectMode.SelectWrite))
+
+            // Unix reports a failed connection as writable, and Windows as an error.
+            List<Socket> writable = [socket];
+            List<Socket> failed = [socket];
+            Socket.Select(checkRead: null, writable, failed, TimeSpan.FromMilliseconds(timeoutMs));
+            if (writable.Count + failed.Count == 0)
             {
                 throw new SocketException((int)SocketError.TimedOut);
             }

@@ -209,6 +209,7 @@ public sealed class StateImporter(bool checksOnly) : IDisposable
             _totals,
             new EventCounts()
         );
+        _state.DroppedDeletions.AddAll(revision);
         _hasGivenStore = !checksOnly;
 
         // Without history, the compacted revision is the revision, and there are as many versions as keys.

@@ -11,10 +11,11 @@ internal delegate bool DiffVisitor(KeyVersion? older, KeyVersion newer);
 /// index that have not changed, so its cost follows the changes and not the size of the range. It resumes correctly if
 /// the store changes meanwhile. Not thread-safe.
 /// </summary>
-/// <param name="older">A point in history that is not dropped.</param>
+/// <param name="older">A point in history that is not dropped, unless <see cref="OldestRead"/> is set.</param>
 /// <param name="newer">A point in history that the store has reached, at or after <paramref name="older"/>.</param>
 internal sealed class DiffScan(VersionStore store, KvRange range, ChangeId older, ChangeId newer) : IChangeScan
 {
+    private readonly ChangeId _older = older;
     private byte[]? _nextKey;
 
     /// <summary>Scans between the ends of two revisions.</summary>
@@ -29,6 +30,12 @@ internal sealed class DiffScan(VersionStore store, KvRange range, ChangeId older
     /// between nodes. So only a read may have a meter.
     /// </summary>
     internal CostMeter? Meter { get; init; }
+
+    /// <summary>
+    /// The point whose versions must still be in memory. If that is after the older point, the scan may miss keys that
+    /// were deleted in between, and may lack a key's older version.
+    /// </summary>
+    internal ChangeId OldestRead { get; init; } = older;
 
     /// <summary>True if a key exists at only one of the two revisions, or has different values.</summary>
     internal static bool Differs(KeyVersion? older, KeyVersion newer) =>
@@ -45,14 +52,14 @@ internal sealed class DiffScan(VersionStore store, KvRange range, ChangeId older
     /// <inheritdoc/>
     public bool VisitBatch(DiffVisitor visitor, int maxKeys = VersionStore.ReadBatch)
     {
-        using StoreLock.LockScope scope = store.EnterRead(older);
+        using StoreLock.LockScope scope = store.EnterRead(OldestRead);
         VersionIndex index = store.Index;
         IndexCursor at = index.Seek(_nextKey is null ? range.Start.Span : _nextKey).Normalized;
         for (long bytes = 0; at.HasSlot; maxKeys--)
         {
-            if (at.Leaf.IsUnchangedSince(older))
+            if (at.Leaf.IsUnchangedSince(_older))
             {
-                if (at.Leaf.NextChangedLeaf(older, direction: 1, orLive: false) is not { } changed)
+                if (at.Leaf.NextChangedLeaf(_older, direction: 1, orLive: false) is not { } changed)
                 {
                     break;
                 }
@@ -91,7 +98,7 @@ internal sealed class DiffScan(VersionStore store, KvRange range, ChangeId older
         bytes += key.Length;
 
         // The key's slots at the two points. They are the same if the key was not written in between.
-        IndexCursor? first = store.Index.FindVersion(at, key, older);
+        IndexCursor? first = store.Index.FindVersion(at, key, _older);
         IndexCursor? last = store.Index.FindVersion(first ?? at, key, newer);
         at = store.Index.FindVersion(last ?? at, key, ChangeId.Latest)!.Value.Next;
         if (first == last)

@@ -62,6 +62,9 @@ public readonly ref struct KvChangeSpan
 /// </remarks>
 public sealed class KvReader : IDisposable
 {
+    /// <summary>How many batches of keys <see cref="HasNoDroppedChange"/> examines before it gives up.</summary>
+    private const int MaxProofBatches = 256;
+
     private readonly LinkedListNode<KvReader> _registration;
     private CostMeter? _meter;
     private bool _isDisposed;
@@ -244,6 +247,32 @@ public sealed class KvReader : IDisposable
         }
 
         return true;
+    }
+
+    /// <summary>
+    /// True if no key of a range was put or deleted between a revision and <see cref="KvView.FirstChange"/>, although
+    /// those changes can no longer be listed. False if one was, or if that cannot be proved. Checks no permission.
+    /// </summary>
+    /// <param name="after">A revision below <see cref="KvView.FirstChange"/>. Its own changes do not count.</param>
+    public bool HasNoDroppedChange(KvRange range, long after)
+    {
+        if (View.MayHaveDroppedDeletion(range, after))
+        {
+            return false;
+        }
+
+        // Without a deletion, each key that was put still has a version from that time.
+        long lastDropped = View.FirstChange - 1;
+        DiffScan scan = new(Store, range, after, lastDropped) { OldestRead = ChangeId.EndOf(lastDropped) };
+        for (int batch = 0; batch < MaxProofBatches && !scan.IsOver; batch++)
+        {
+            if (!scan.VisitBatch((_, _) => false))
+            {
+                return false;
+            }
+        }
+
+        return scan.IsOver;
     }
 
     /// <summary>

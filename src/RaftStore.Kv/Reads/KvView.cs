@@ -65,6 +65,13 @@ public sealed class KvView
     /// </summary>
     public long ChangeCount { get; }
 
+    /// <summary>
+    /// False only if history has certainly dropped no deletion in the range after the revision. It is true for any
+    /// revision before a <see cref="Commands.CompactCommand"/> or a bump. Takes constant time, and checks no permission.
+    /// </summary>
+    public bool MayHaveDroppedDeletion(KvRange range, long after) =>
+        Table<DroppedDeletionView>().MayHaveAny(range, after);
+
     /// <summary>The last applied entry.</summary>
     public long AppliedIndex => Summary.AppliedIndex;
 

@@ -99,6 +99,7 @@ internal sealed class KvState
         Auth = Tables.Get<AuthTable>();
         Quotas = Tables.Get<QuotaTable>();
         Clock = Tables.Get<ClockTable>();
+        DroppedDeletions = Tables.Get<DroppedDeletionTable>();
         _settings.Limits = limits;
         _rules.Version = RulesVersion.Latest;
     }
@@ -129,6 +130,9 @@ internal sealed class KvState
 
     /// <summary>The time of day, as the leaders gave it.</summary>
     internal ClockTable Clock { get; }
+
+    /// <summary>Where history has dropped deletions.</summary>
+    internal DroppedDeletionTable DroppedDeletions { get; }
 
     /// <summary>The time and the author that the current entry's changes get.</summary>
     internal Attribution Attribution { get; set; }
@@ -413,6 +417,9 @@ internal sealed class KvState
             "the compacted revision is outside the history"
         );
         CompactedRevision = revision;
+
+        // As in etcd, no watch may begin before a compaction that somebody asked for, even if its keys are unchanged.
+        DroppedDeletions.AddAll(revision);
     }
 
     /// <summary>
@@ -502,7 +509,14 @@ internal sealed class KvState
     }
 
     /// <summary>Raises the revision to at least the given value, and compacts all history.</summary>
-    internal void BumpRevision(long revision) => CompactedRevision = Revision = Math.Max(Revision, revision);
+    internal void BumpRevision(long revision)
+    {
+        Revision = Math.Max(Revision, revision);
+        CompactedRevision = Revision;
+
+        // An earlier revision may be that of another store, about whose changes nothing is known.
+        DroppedDeletions.AddAll(Revision);
+    }
 
     /// <summary>
     /// Raises the applied index to at least the given value. Do not call this method while an entry is being applied.
@@ -614,6 +628,7 @@ internal sealed class KvState
         if (version.IsTombstone)
         {
             _totals.Remove(version.AsSpan());
+            DroppedDeletions.Add(version.Key, version.ModRevision);
 
             // The key no longer counts once its last version is gone.
             _totals.Keys -= Versions.IsNewest(version) ? 1 : 0;

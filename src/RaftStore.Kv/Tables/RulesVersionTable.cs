@@ -55,10 +55,15 @@ internal sealed class RulesVersionTable : StateTable
     /// <exception cref="FormatException">The state has data, but no rules.</exception>
     internal static void RequireRules(StateTableSet tables, bool hasKeys)
     {
-        if (
-            tables.Get<RulesVersionTable>().Version == RulesVersion.None
-            && (hasKeys || !tables.Freeze().Equals(new StateTableSet().Freeze()))
-        )
+        if (tables.Get<RulesVersionTable>().Version != RulesVersion.None)
+        {
+            return;
+        }
+
+        // Restoring an empty state sets the table of dropped deletions, but that holds no data.
+        TableViews empty = new StateTableSet().Freeze();
+        TableViews data = new([.. tables.Freeze().All.Where(table => table is not DroppedDeletionView)]);
+        if (hasKeys || !data.Equals(empty))
         {
             throw new FormatException("The state has data, but no rules version.");
         }

@@ -25,6 +25,7 @@ internal sealed class StateTableSet
             new ClockTable(),
             new FormerAccountTable(),
             new SharedClaimTable(),
+            new DroppedDeletionTable(),
             .. others,
         ];
         _views = new TableViews(FreezeEach());

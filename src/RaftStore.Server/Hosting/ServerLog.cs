@@ -28,7 +28,7 @@ internal static partial class ServerLog
     [LoggerMessage(
         1008,
         LogLevel.Warning,
-        "This node stores its data through {FileSystem}, which is not meant for production"
+        "This node is not meant for production, which needs Linux and a disk. It stores its data through {FileSystem}, and may lose it in a power cut"
     )]
     public static partial void NotForProduction(ILogger logger, string fileSystem);
 }

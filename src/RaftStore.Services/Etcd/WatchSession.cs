@@ -141,6 +141,9 @@ internal sealed class WatchSession : IAsyncDisposable
         _owner = watches.NewOwner(call.Service);
         _owner.PieceBytes = MaxHistoryBytes;
         _owner.NeedsLeader = false;
+
+        // etcd compacts only when it is asked to, so some of its clients cannot cope with a compaction.
+        _owner.ResumesUnchangedKeys = true;
     }
 
     /// <summary>The open watches, for the simulator's checks. Not thread-safe.</summary>

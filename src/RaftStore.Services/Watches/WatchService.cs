@@ -92,7 +92,7 @@ internal sealed class WatchService(
 
         call.Audit?.Revision = after ?? view.Revision;
         long first = view.WatchableRevision;
-        if (after is not null && after < first - 1)
+        if (after < first - 1 && !MayResume(owner, view, query, after.Value))
         {
             return (
                 null,
@@ -115,6 +115,12 @@ internal sealed class WatchService(
 
         return (new WatchStream(owner, query, after ?? view.Revision, view, memory), null);
     }
+
+    /// <summary>
+    /// True if a watch may begin at a compacted revision. Its first read then looks for puts that it has missed.
+    /// </summary>
+    private static bool MayResume(WatchOwner? owner, KvView view, WatchQuery query, long after) =>
+        owner is { ResumesUnchangedKeys: true } && !view.MayHaveDroppedDeletion(query.Keys, after);
 
     /// <summary>The error for a watch or a stream that does not fit into <see cref="MemoryBudget.Resident"/>.</summary>
     public Problem Refuse(in Caller caller) =>

@@ -331,7 +331,7 @@ internal sealed class WatchStream : IDisposable
             return NextRead.AfterPause;
         }
 
-        if (Revision < view.FirstChange - 1)
+        if (Revision < view.FirstChange - 1 && !TrySkipDroppedHistory(reader))
         {
             // A quiet watch may be here only because the hub has failed, and its client may know a later revision. So
             // it just ends, and the client's next request shows whether changes are missing.
@@ -345,6 +345,26 @@ internal sealed class WatchStream : IDisposable
 
         // Pause only if the read has made no progress although there is more history.
         return Revision > before || Revision == view.Revision ? NextRead.Now : NextRead.AfterPause;
+    }
+
+    /// <summary>Moves the watch to the beginning of history, if it provably misses nothing that way.</summary>
+    private bool TrySkipDroppedHistory(KvReader reader)
+    {
+        try
+        {
+            if (!reader.HasNoDroppedChange(Query.Keys, Revision))
+            {
+                return false;
+            }
+        }
+        catch (RevisionCompactedException)
+        {
+            // The reader has expired.
+            return false;
+        }
+
+        Revision = reader.View.FirstChange - 1;
+        return true;
     }
 
     /// <summary>Reads as much history as the available memory allows.</summary>

@@ -183,6 +183,11 @@ public sealed class GuardedFileSystem : IFileSystem, IDisposable
             HeldFile? replaced;
             lock (_gate)
             {
+                if (_files is PortableFileSystem { CanReplaceOpenFiles: false } && _held.Remove(to, out replaced))
+                {
+                    replaced.Close();
+                }
+
                 _files.Rename(from, to);
                 _held.Remove(to, out replaced);
                 if (_held.Remove(from, out HeldFile? moved))

@@ -4,7 +4,7 @@ namespace RaftStore.Storage.Files;
 
 /// <summary>
 /// Accesses the local disk through the base class library, for development on macOS and Windows. <b>Not for
-/// production.</b> This class has only been run on Linux.
+/// production.</b> This class has only been run on Linux and under Wine.
 /// </summary>
 /// <remarks> This class writes the same bytes as <see cref="PosixFileSystem"/>, and the data survives a crash of the
 /// process. This class has the following limitations:
@@ -15,7 +15,7 @@ namespace RaftStore.Storage.Files;
 /// never reached the disk.</item>
 /// <item>Files have no <see cref="FileId"/>, so a running node notices a missing file, but not one that was
 /// replaced.</item>
-/// <item>On Windows, a rename may not be atomic, and it fails if its target is open. Files inherit the permissions of
+/// <item>On Windows, a rename may not be atomic, and it fails if its target stays open. Files inherit the permissions of
 /// their directory.</item>
 /// <item><see cref="TryLock"/> has no effect on Unix if <c>DOTNET_SYSTEM_IO_DISABLEFILELOCKING</c> is set.</item>
 /// </list> </remarks>
@@ -25,6 +25,12 @@ public sealed class PortableFileSystem : IFileSystem
 
     /// <summary>As on Unix, other processes may read, write, rename and delete an open file.</summary>
     private const FileShare Shared = FileShare.ReadWrite | FileShare.Delete;
+
+    private const int RenameAttempts = 100;
+    private const int RenamePauseMs = 20;
+
+    /// <summary>False on Windows, where a rename fails while its target is open.</summary>
+    internal bool CanReplaceOpenFiles { get; } = !OperatingSystem.IsWindows();
 
     /// <inheritdoc/>
     public IFile Open(string path, FileOpenMode mode) =>
@@ -70,7 +76,7 @@ public sealed class PortableFileSystem : IFileSystem
         {
             if (!Directory.Exists(from))
             {
-                File.Move(from, to, overwrite: true);
+                MoveFile(from, to);
                 return;
             }
 
@@ -164,6 +170,25 @@ public sealed class PortableFileSystem : IFileSystem
                 _ => 0,
             },
         };
+
+    /// <summary>On Windows, waits up to two seconds for other readers, such as kvctl or a virus scanner.</summary>
+    private void MoveFile(string from, string to)
+    {
+        for (int attempt = 1; attempt < RenameAttempts && !CanReplaceOpenFiles; attempt++)
+        {
+            try
+            {
+                File.Move(from, to, overwrite: true);
+                return;
+            }
+            catch (Exception failure) when (ErrnoOf(failure, isMacOS: false) is Errno.AccessDenied or Errno.WouldBlock)
+            {
+                Thread.Sleep(RenamePauseMs);
+            }
+        }
+
+        File.Move(from, to, overwrite: true);
+    }
 
     private static PortableFile Open(string path, FileMode mode, FileAccess access, FileShare share) =>
         Run("open", path, () =>

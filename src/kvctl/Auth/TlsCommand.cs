@@ -124,7 +124,8 @@ internal static class TlsCommand
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or CryptographicException)
         {
-            throw new UsageException($"DIRECTORY '{directory}' cannot be used: {FileErrors.Of(directory, e)}");
+            string reason = Directory.Exists(directory) ? e.Message : FileErrors.Of(directory, e);
+            throw new UsageException($"DIRECTORY '{directory}' cannot be used: {reason}");
         }
     }
 

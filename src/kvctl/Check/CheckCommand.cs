@@ -1,4 +1,5 @@
 using RaftStore.Contracts;
+using RaftStore.Kvctl.LocalCluster;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 
@@ -9,9 +10,7 @@ namespace RaftStore.Kvctl.Check;
 /// </summary>
 internal static class CheckCommand
 {
-    private const string DefaultScript = "scripts/cluster.sh";
-
-    public static Command Create()
+    public static Command Create(KvctlRunner kvctl)
     {
         var duration = new DurationOption("--duration", "How long the clients run.", "30s");
         var chaos = new TextOption(
@@ -20,11 +19,11 @@ internal static class CheckCommand
             "Faults to inject: flood, kill, failover, pause, zonekill, partition, oneway, delay, grey, stall, reset, zone. The last seven need "
                 + "--enable-fault-injection. zone and zonekill cut off or kill each zone in turn. grey delays the leader's links."
         );
-        Option<string> script = SharedOptions.Text(
+        var script = new TextOption(
             "--cluster-script",
             "FILE",
-            DefaultScript,
-            "The script that kill, failover, pause and zonekill use. It is called with kill, start, pause or resume, and a node's name."
+            "The script that kill, failover, pause and zonekill use. It is called with kill, start, pause or resume, and a node's name. "
+                + "Default: kvctl cluster, which controls only a local cluster."
         );
         var seed = new Option<int?>("--seed")
         {
@@ -103,9 +102,12 @@ internal static class CheckCommand
                 Prefix = $"check/{DateTime.UtcNow:yyyyMMddHHmmss}-{Random.Shared.Next(0x10000):x4}/",
                 CommandLine = "kvctl " + string.Join(' ', session.Parsed.Tokens.Select(token => token.Value)),
             };
-            if (checkOptions.NeedsScript)
+            if (checkOptions.ControlsNodes)
             {
-                checkOptions = checkOptions with { ScriptPath = FindScript(session.Parsed.GetValue(script)!) };
+                checkOptions = checkOptions with
+                {
+                    NodeControl = ChooseNodeControl(script.GetValue(session), session, kvctl),
+                };
             }
 
             return RunAsync(session, checkOptions, cancellationToken);
@@ -252,28 +254,19 @@ internal static class CheckCommand
         return faults;
     }
 
-    /// <summary>Finds the script. The default script is also looked up in the checkout where kvctl was built.</summary>
-    private static string FindScript(string path)
+    private static INodeControl ChooseNodeControl(string? script, Session session, KvctlRunner kvctl)
     {
-        if (File.Exists(path))
+        if (script is null)
         {
-            return Path.GetFullPath(path);
+            return new LocalNodeControl(kvctl, session.Io);
         }
 
-        DirectoryInfo? directory = path == DefaultScript ? new(AppContext.BaseDirectory) : null;
-        while (directory is not null)
+        if (!File.Exists(script))
         {
-            if (File.Exists(Path.Combine(directory.FullName, path)))
-            {
-                return Path.Combine(directory.FullName, path);
-            }
-
-            directory = directory.Parent;
+            throw new UsageException($"--cluster-script '{script}' does not exist");
         }
 
-        throw new UsageException(
-            $"--cluster-script '{path}' does not exist; --chaos kill, failover, pause and zonekill need it"
-        );
+        return new NodeControlScript(Path.GetFullPath(script));
     }
 
     /// <summary>Checks that the report can be written, so that a bad path fails before the run starts.</summary>

@@ -179,7 +179,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
         Task injecting = options.Faults.Count == 0 ? Task.CompletedTask : faults.RunAsync(stopFaults.Token);
         try
         {
-            // A full history ends this wait early, and so does a script that cannot inject the first fault.
+            // A full history ends this wait early, and so does a first fault that cannot be injected.
             await CheckContext.DelayAsync(options.Duration, endEarly.Token);
             durationUs = NodeConnection.NowUs(_clock);
         }

@@ -87,8 +87,8 @@ internal sealed record CheckRunOptions
     /// <summary>The HTML file to write.</summary>
     public required string ReportPath { get; init; }
 
-    /// <summary>The script that kills, starts, pauses and resumes nodes; null if none is needed.</summary>
-    public string? ScriptPath { get; init; }
+    /// <summary>Kills, starts, pauses and resumes nodes; null unless <see cref="ControlsNodes"/> is true.</summary>
+    public INodeControl? NodeControl { get; init; }
 
     /// <summary>Whether to keep the keys that the check wrote.</summary>
     public bool KeepsKeys { get; init; }
@@ -112,8 +112,8 @@ internal sealed record CheckRunOptions
                 )
         );
 
-    /// <summary>Whether the faults need the script that kills and pauses nodes.</summary>
-    public bool NeedsScript =>
+    /// <summary>Whether the faults kill or pause nodes.</summary>
+    public bool ControlsNodes =>
         Faults.Any(fault => fault is FaultKind.Kill or FaultKind.Failover or FaultKind.Pause or FaultKind.ZoneKill);
 }
 

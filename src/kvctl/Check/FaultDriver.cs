@@ -7,9 +7,9 @@ namespace RaftStore.Kvctl.Check;
 /// <summary>Injects and heals faults, one at a time. Not thread-safe.</summary>
 /// <remarks>
 /// Each round pauses, picks a kind of fault and the nodes to hit (the victims), injects the fault, waits, and heals it.
-/// Kills and pauses go through the cluster script, and network and disk faults through the nodes' fault API. Each
+/// Kills and pauses go through <see cref="INodeControl"/>, and network and disk faults through the nodes' fault API. Each
 /// injection pushes its remedy onto a stack, which healing empties. A failure to inject or to heal is reported and the
-/// run goes on, unless the script cannot inject the very first fault.
+/// run goes on, unless the very first kill or pause fails.
 /// </remarks>
 internal sealed class FaultDriver(
     CheckRunOptions options,
@@ -66,10 +66,10 @@ internal sealed class FaultDriver(
             ? _problems
             : _problems.Append($"and {_omittedProblems} more faults that could not be started or ended");
 
-    /// <summary>The error if the script failed to inject the first fault; otherwise null.</summary>
+    /// <summary>The error if the first fault was a kill or pause that failed; otherwise null.</summary>
     public string? Refusal { get; private set; }
 
-    /// <summary>Cancelled as soon as the script fails to inject the first fault; see <see cref="Refusal"/>.</summary>
+    /// <summary>Cancelled as soon as <see cref="Refusal"/> is set.</summary>
     public CancellationToken Aborted => _aborted.Token;
 
     /// <inheritdoc/>
@@ -135,12 +135,12 @@ internal sealed class FaultDriver(
             kind switch
             {
                 FaultKind.Flood => Task.FromResult(Array.ConvertAll(victims, StartFlood)),
-                FaultKind.Kill or FaultKind.Failover or FaultKind.ZoneKill => ScriptAsync(
+                FaultKind.Kill or FaultKind.Failover or FaultKind.ZoneKill => ControlAsync(
                     victims,
                     "kill",
                     undo: "start"
                 ),
-                FaultKind.Pause => ScriptAsync(victims, "pause", undo: "resume"),
+                FaultKind.Pause => ControlAsync(victims, "pause", undo: "resume"),
                 FaultKind.Partition or FaultKind.Zone => InjectAsync([
                     .. victims.Select(node => (node, Drop(to: others, from: others))),
                     .. others.Select(node => (node, Drop(to: victims, from: victims))),
@@ -283,18 +283,18 @@ internal sealed class FaultDriver(
         }
     }
 
-    private async Task<(string Node, string? Error)[]> ScriptAsync(NodeConnection[] victims, string verb, string undo)
+    private async Task<(string Node, string? Error)[]> ControlAsync(NodeConnection[] victims, string verb, string undo)
     {
         List<(string Node, string? Error)> results = [];
         foreach (NodeConnection victim in victims)
         {
-            (string? error, bool didNothing) = await NodeControlScript.RunAsync(options.ScriptPath!, verb, victim.Node);
+            (string? error, bool didNothing) = await options.NodeControl!.RunAsync(verb, victim.Node);
             if (!didNothing)
             {
                 // A failed injection may have taken partial effect, so it is undone too, but without retries.
                 _undo.Push(
                     ($"{verb} {victim.Node.Name}", IsTriedOnce: error is not null, async () =>
-                        (await NodeControlScript.RunAsync(options.ScriptPath!, undo, victim.Node)).Error
+                        (await options.NodeControl!.RunAsync(undo, victim.Node)).Error
                     )
                 );
             }
@@ -302,7 +302,7 @@ internal sealed class FaultDriver(
             results.Add((victim.Node.Name, error));
         }
 
-        // If the script cannot inject the first fault, assume that it cannot inject later faults either.
+        // If the first fault cannot be injected, assume that later ones cannot be either.
         if (_spans.Count == 0 && results.TrueForAll(one => one.Error is not null))
         {
             Refusal = $"no fault could be injected: {results[0].Error}";

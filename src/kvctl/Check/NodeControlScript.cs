@@ -1,56 +1,42 @@
 using System.ComponentModel;
 using System.Diagnostics;
+using RaftStore.Kvctl.LocalCluster;
 using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>The script that kills, starts, pauses and resumes nodes.</summary>
-internal static class NodeControlScript
+/// <summary>
+/// Controls nodes through the user's script. It runs directly if it is executable, otherwise with bash, and gets the
+/// node's address in an environment variable.
+/// </summary>
+internal sealed class NodeControlScript(string path) : INodeControl
 {
     /// <summary>The errno for an executable script without a shebang line.</summary>
     private const int ExecFormatError = 8;
 
-    /// <summary>The script's exit code when it rejects a command without doing anything.</summary>
-    private const int Refused = 2;
-
-    /// <summary>
-    /// Runs the script directly if it is executable, otherwise with bash. The node's address is passed in an
-    /// environment variable.
-    /// </summary>
-    /// <returns>
-    /// The error message (null on success), and a flag that is true if the script definitely changed nothing.
-    /// </returns>
-    public static async Task<(string? Error, bool DidNothing)> RunAsync(string path, string verb, CheckTargetNode node)
+    /// <inheritdoc/>
+    public async Task<NodeControlResult> RunAsync(string verb, CheckTargetNode node)
     {
         string called = $"{path} {verb} {node.Name}";
         try
         {
-            using Process process = Start(path, verb, node);
+            using Process process = Start(verb, node);
             process.StandardInput.Close();
             Task<string> output = process.StandardOutput.ReadToEndAsync();
             string error = await process.StandardError.ReadToEndAsync();
             await output;
             await process.WaitForExitAsync();
-            string message = string.Join(
-                ' ',
-                error.Split('\n', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries)
-            );
-            return process.ExitCode == 0
-                ? (null, false)
-                : (
-                    $"{called}: {(message.Length > 0 ? TerminalEscaper.Line(message) : $"exit code {process.ExitCode}")}",
-                    process.ExitCode == Refused
-                );
+            return NodeControlResult.Of(called, process.ExitCode, error);
         }
         catch (Win32Exception exception)
         {
-            return ($"{called}: {TerminalEscaper.Line(exception.Message)}", true);
+            return new($"{called}: {TerminalEscaper.Line(exception.Message)}", DidNothing: true);
         }
     }
 
-    private static Process Start(string path, string verb, CheckTargetNode node)
+    private Process Start(string verb, CheckTargetNode node)
     {
-        if (IsExecutable(path))
+        if (IsExecutable())
         {
             try
             {
@@ -72,14 +58,19 @@ internal static class NodeControlScript
                 RedirectStandardOutput = true,
                 RedirectStandardError = true,
                 RedirectStandardInput = true,
-                Environment = { ["RAFTSTORE_NODE_ADDRESS"] = node.Endpoint.Authority },
+                Environment = { [ClusterContext.NodeAddressVariable] = node.Endpoint.Authority },
             }
         )!;
 
-    private static bool IsExecutable(string path) =>
-        !OperatingSystem.IsWindows()
-        && (
-            File.GetUnixFileMode(path)
-            & (UnixFileMode.UserExecute | UnixFileMode.GroupExecute | UnixFileMode.OtherExecute)
-        ) != 0;
+    private bool IsExecutable()
+    {
+        if (OperatingSystem.IsWindows())
+        {
+            return Path.GetExtension(path).ToLowerInvariant() is ".exe" or ".cmd" or ".bat";
+        }
+
+        const UnixFileMode AnyExecute =
+            UnixFileMode.UserExecute | UnixFileMode.GroupExecute | UnixFileMode.OtherExecute;
+        return (File.GetUnixFileMode(path) & AnyExecute) != 0;
+    }
 }

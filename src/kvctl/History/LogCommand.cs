@@ -243,7 +243,7 @@ internal sealed class LogCommand
                 ? common
                 : typedPrefix;
         bool suggestsUndo = revision is { Deletes: > 0, Changes: not [{ Kind: KeyChangeKind.Expire }, ..] };
-        return $"    and {omitted} more: kvctl diff {TextFormat.ShellWord(prefix)} --from {revision.Revision - 1} --to {revision.Revision} --keys-only\n"
+        return $"    and {omitted} more: kvctl diff {ShellSyntax.Word(prefix)} --from {revision.Revision - 1} --to {revision.Revision} --keys-only\n"
             + (suggestsUndo ? $"    to undo this: kvctl undo {revision.Revision}\n" : "");
     }
 

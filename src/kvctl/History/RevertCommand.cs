@@ -165,7 +165,7 @@ internal sealed class RevertCommand
     private Task<int> ConfirmRevertAsync(Session session, IRevert revert, CancellationToken cancellationToken)
     {
         RevertResult preview = revert.Preview;
-        string word = TextFormat.ShellWord(_prefix.GetValue(session));
+        string word = ShellSyntax.Word(_prefix.GetValue(session));
         bool isExact = _exact.GetValue(session);
 
         // Revision 1 is the empty store.

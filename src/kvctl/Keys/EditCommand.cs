@@ -112,7 +112,8 @@ internal sealed class EditCommand
             if (!hasUnsavedText)
             {
                 session.Note(
-                    "the value is unchanged, so nothing was saved. A graphical editor must wait for its window, as with EDITOR='code --wait'"
+                    "the value is unchanged, so nothing was saved. A graphical editor must wait for its window, as with "
+                        + ShellSyntax.Export("EDITOR", "code --wait")
                 );
                 return ExitCode.Ok;
             }
@@ -127,9 +128,7 @@ internal sealed class EditCommand
             if (hasUnsavedText && File.Exists(draft))
             {
                 session.Note($"your text is kept in {draft}");
-                session.Note(
-                    $"to compare it with the stored value: kvctl get {TextFormat.ShellWord(name)} | diff - {TextFormat.ShellWord(draft)}"
-                );
+                session.Note($"to compare it with the stored value: {ComparisonHint(name, draft)}");
             }
             else if (Directory.GetParent(draft) is { Exists: true } directory)
             {
@@ -137,6 +136,11 @@ internal sealed class EditCommand
             }
         }
     }
+
+    private static string ComparisonHint(string name, string draft) =>
+        OperatingSystem.IsWindows()
+            ? $"Compare-Object (kvctl get {ShellSyntax.Word(name)}) (Get-Content {ShellSyntax.Word(draft)})"
+            : $"kvctl get {ShellSyntax.Word(name)} | diff - {ShellSyntax.Word(draft)}";
 
     private async Task<int> SaveAsync(
         Session session,
@@ -177,7 +181,7 @@ internal sealed class EditCommand
         }
 
         session.Note(
-            $"edit: not applied. The key changed while you edited it; see kvctl history {TextFormat.ShellWord(_key.GetValue(session))}"
+            $"edit: not applied. The key changed while you edited it; see kvctl history {ShellSyntax.Word(_key.GetValue(session))}"
         );
         return ExitCode.ConditionFailed;
     }
@@ -197,8 +201,9 @@ internal sealed class EditCommand
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
+            string variable = OperatingSystem.IsWindows() ? "TMP" : "TMPDIR";
             throw new UsageException(
-                $"no file for the editor can be written in {Path.GetTempPath()}. Set TMPDIR to another directory"
+                $"no file for the editor can be written in {Path.GetTempPath()}. Set {variable} to another directory"
             );
         }
     }
@@ -210,18 +215,35 @@ internal sealed class EditCommand
     /// <returns>Its exit code.</returns>
     private static async Task<int> RunEditorAsync(Session session, string draft, CancellationToken cancellationToken)
     {
-        string editor = session.Io.Variable("EDITOR") ?? session.Io.Variable("VISUAL") ?? "vi";
+        ProcessStartInfo start = EditorCommand(session.Io.Variable("EDITOR") ?? session.Io.Variable("VISUAL"), draft);
         try
         {
-            // The trap keeps the shell alive after a Ctrl-C. The draft's path is passed as $1, so it needs no quoting.
-            using Process process = Process.Start("/bin/sh", ["-c", $"trap : INT; {editor} \"$1\"", "kvctl", draft]);
+            using Process process = Process.Start(start)!;
             await process.WaitForExitAsync(cancellationToken);
             return process.ExitCode;
         }
         catch (Win32Exception)
         {
-            throw new UsageException("there is no /bin/sh to run an editor. Use kvctl get and kvctl put --if-revision");
+            throw new UsageException(
+                $"there is no {start.FileName} to run an editor. Use kvctl get and kvctl put --if-revision"
+            );
         }
+    }
+
+    /// <summary>The shell gets the draft's path in a variable, so that it interprets nothing in it.</summary>
+    private static ProcessStartInfo EditorCommand(string? editor, string draft)
+    {
+        if (OperatingSystem.IsWindows())
+        {
+            // The second variable keeps cmd.exe from taking a program of the editor's name from the current directory.
+            return new(ShellSyntax.WindowsCommandInterpreter, $"/d /s /c \"{editor ?? "notepad"} \"%KVCTL_DRAFT%\"\"")
+            {
+                Environment = { ["KVCTL_DRAFT"] = draft, ["NoDefaultCurrentDirectoryInExePath"] = "1" },
+            };
+        }
+
+        // The trap keeps the shell alive after a Ctrl-C.
+        return new("/bin/sh", ["-c", $"trap : INT; {editor ?? "vi"} \"$1\"", "kvctl", draft]);
     }
 
     /// <summary>
@@ -237,7 +259,14 @@ internal sealed class EditCommand
             Stream.Null,
             CancellationToken.None
         );
-        return edited is [.., (byte)'\n'] && before.Span is not [.., (byte)'\n'] ? edited[..^1] : edited;
+        if (edited is not [.., (byte)'\n'] || before.Span is [.., (byte)'\n'])
+        {
+            return edited;
+        }
+
+        // A line break on Windows has two bytes.
+        bool hasNewReturn = edited is [.., (byte)'\r', _] && before.Span is not [.., (byte)'\r'];
+        return hasNewReturn ? edited[..^2] : edited[..^1];
     }
 
     /// <returns>Why the new value is probably a mistake; null if it looks fine.</returns>

@@ -25,13 +25,23 @@ internal sealed class ClusterContext
 
         // The wrappers in scripts/ set KVCTL_CHECKOUT.
         string? checkout = Io.Variable("KVCTL_CHECKOUT");
+        if (checkout is not null)
+        {
+            KvctlName = "scripts/kvctl";
+            CommandName = "scripts/cluster.sh";
+        }
+        else
+        {
+            checkout = FindCheckoutOfBuild();
+            KvctlName = checkout is null ? "kvctl" : "dotnet run --project src/kvctl --";
+            CommandName = $"{KvctlName} cluster";
+        }
+
         string? directory = Io.Variable("DATA_DIR");
         Cluster = new ClusterDirectory(
             Path.TrimEndingDirectorySeparator(Path.GetFullPath(directory ?? Path.Combine(checkout ?? "", ".cluster")))
         );
-        KvctlName = checkout is null ? "kvctl" : "scripts/kvctl";
-        CommandName = checkout is null ? "kvctl cluster" : "scripts/cluster.sh";
-        Invocation = directory is null ? CommandName : $"DATA_DIR={directory} {CommandName}";
+        Invocation = directory is null ? CommandName : ShellSyntax.WithVariable("DATA_DIR", directory, CommandName);
     }
 
     public CommandIo Io { get; }
@@ -49,8 +59,9 @@ internal sealed class ClusterContext
     /// <summary><see cref="CommandName"/> for this cluster: with <c>DATA_DIR</c>, if that is set.</summary>
     public string Invocation { get; }
 
-    /// <summary>A setting to suggest for a second cluster, whose ports do not overlap with this one's.</summary>
-    public string BasePortHint => $"BASE_PORT={Cluster.BasePort + 200}";
+    /// <summary>A command line for a second cluster, whose ports do not overlap with this one's.</summary>
+    public string OnOtherPorts(string command) =>
+        ShellSyntax.WithVariable("BASE_PORT", $"{Cluster.BasePort + 200}", command);
 
     /// <summary>The arguments that give a kvctl command this timeout, unless the user has set one.</summary>
     public string[] TimeoutOr(string byDefault) => Io.Variable("KVCTL_TIMEOUT") is null ? ["--timeout", byDefault] : [];
@@ -168,6 +179,14 @@ internal sealed class ClusterContext
     /// Runs a kvctl command that needs no running node, and returns its exit code. Only its errors are shown.
     /// </summary>
     public Task<int> KvctlOfflineAsync(string[] args) => _kvctl(args, NestedIo(Stream.Null, Io.Error), Cancellation);
+
+    /// <summary>The checkout, if this program is in its project's output folder, as under <c>dotnet run</c>.</summary>
+    private static string? FindCheckoutOfBuild()
+    {
+        // The output folder is src/kvctl/bin/CONFIGURATION/FRAMEWORK.
+        string project = Path.GetFullPath("../../..", AppContext.BaseDirectory);
+        return File.Exists(Path.Combine(project, "kvctl.csproj")) ? Path.GetFullPath("../..", project) : null;
+    }
 
     /// <summary>The streams of a nested kvctl command, and an environment that points it at this cluster.</summary>
     private CommandIo NestedIo(Stream? output, TextWriter error) =>

@@ -13,6 +13,7 @@ namespace RaftStore.Kvctl.LocalCluster;
 /// run/formed       the cluster has been bootstrapped
 /// run/zones        the value of --zones, if it was given
 /// run/nI.pid       also nI.removed, nI.replica, nI.joins (it replaces a node) and nI.token (to join with)
+/// run/nI.server/   a copy of the program that the node runs
 /// tls/             certificates; if it exists, the cluster uses only TLS
 /// </code></remarks>
 internal sealed partial class ClusterDirectory(string root)
@@ -181,8 +182,7 @@ internal sealed partial class ClusterDirectory(string root)
         return NodeProcess.TryStart(command, Log(node), RunFile(node, "pid"));
     }
 
-    public FileStream OpenLog(int node) =>
-        new(Log(node), FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
+    public FileStream OpenLog(int node) => OpenShared(Log(node));
 
     /// <summary>Returns the last lines of a node's log; empty if it has none.</summary>
     public string Tail(int node, int lines)
@@ -227,10 +227,20 @@ internal sealed partial class ClusterDirectory(string root)
         }
     }
 
+    /// <summary>Opens a file that a node may have open for writing. Windows refuses an ordinary open then.</summary>
+    private static FileStream OpenShared(string path) =>
+        new(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
+
     private string ReadIdentity(int node)
     {
         string path = Path.Combine(Data(node), "identity.json");
-        return File.Exists(path) ? File.ReadAllText(path) : "";
+        if (!File.Exists(path))
+        {
+            return "";
+        }
+
+        using StreamReader identity = new(OpenShared(path));
+        return identity.ReadToEnd();
     }
 
     /// <summary>The flags for a node's zone and leader priority. The nodes get the zones in turn.</summary>

@@ -45,12 +45,13 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
         }
         else if (wanted is not null && _cluster.Voters.Length > wanted)
         {
+            string another = ShellSyntax.WithVariable("DATA_DIR", $"{_cluster.Root}-{wanted}", context.CommandName);
             throw ClusterException.Usage(
                 $"""
                 {_cluster.Root} holds a cluster of {_cluster.Voters.Length}. To make it smaller, take nodes out one at a time:
                   {context.Invocation} remove {_cluster.Voters[^1]}
                 or start another one as well:
-                  {context.BasePortHint} DATA_DIR={_cluster.Root}-{wanted} {context.CommandName} up {wanted}
+                  {context.OnOtherPorts(another)} up {wanted}
                 """
             );
         }
@@ -83,8 +84,8 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
         if (_cluster.BasePort != ClusterDirectory.DefaultBasePort || _cluster.CaFile is not null)
         {
             context.Print(
-                $"\nSo that kvctl finds this cluster:\n  export KVCTL_ENDPOINTS={_cluster.Endpoints}"
-                    + (_cluster.CaFile is { } ca ? $"\n  export KVCTL_CACERT={ca}" : "")
+                $"\nSo that kvctl finds this cluster:\n  {ShellSyntax.Export("KVCTL_ENDPOINTS", _cluster.Endpoints)}"
+                    + (_cluster.CaFile is { } ca ? $"\n  {ShellSyntax.Export("KVCTL_CACERT", ca)}" : "")
             );
         }
 
@@ -95,7 +96,7 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
 
             Three things to try:
               {context.KvctlName} put greeting hello
-              {context.Invocation} kill leader && {context.KvctlName} get greeting
+              {context.Invocation} kill leader; {context.KvctlName} get greeting
               {context.Invocation} status
             """
         );

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.LocalCluster;
 
@@ -56,7 +57,7 @@ internal sealed partial record NodeProcess(int Id, bool IsPaused)
     {
         ProcessStartInfo start = OperatingSystem.IsWindows()
             ? new(
-                "cmd.exe",
+                ShellSyntax.WindowsCommandInterpreter,
                 $"/d /s /c \"{string.Join(' ', command.Select(word => $"\"{word}\""))} <NUL >>\"{log}\" 2>&1\""
             )
             {

@@ -14,6 +14,12 @@ internal sealed class NodeSupervisor(ClusterContext context)
     public static readonly TimeSpan ReadyTimeout = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(20);
 
+    /// <summary>The server that comes with a kvctl that is not native; see <c>src/BundledServer.targets</c>.</summary>
+    private static readonly string BundledServer = Path.GetFullPath(
+        "raftstore-server/raftstore.dll",
+        AppContext.BaseDirectory
+    );
+
     private readonly ClusterDirectory _cluster = context.Cluster;
     private readonly List<int> _started = [];
 
@@ -50,7 +56,7 @@ internal sealed class NodeSupervisor(ClusterContext context)
                     + (
                         _cluster.IsBootstrapped
                             ? ": stop that first."
-                            : $". Choose others:\n  {context.BasePortHint} {context.Invocation} up"
+                            : $". Choose others:\n  {context.OnOtherPorts(context.Invocation)} up"
                     )
             );
         }
@@ -82,7 +88,7 @@ internal sealed class NodeSupervisor(ClusterContext context)
 
         // The server inherits this process's environment, and refuses unknown RAFTSTORE_ variables.
         Environment.SetEnvironmentVariable(ClusterContext.NodeAddressVariable, null);
-        if (!_cluster.TryStart(node, FindServer()))
+        if (!_cluster.TryStart(node, PrepareServer(node)))
         {
             throw new ClusterException($"n{node} ended at once; see {_cluster.Log(node)}");
         }
@@ -161,7 +167,7 @@ internal sealed class NodeSupervisor(ClusterContext context)
                         $"{tail}n{node} did not start; its last lines are above, the rest is in {_cluster.Log(node)}"
                             + (
                                 isPortTaken
-                                    ? $"\nIf another program has the port, choose others: {context.BasePortHint} {context.Invocation} up"
+                                    ? $"\nIf another program has the port, choose others: {context.OnOtherPorts(context.Invocation)} up"
                                     : ""
                             )
                     );
@@ -183,11 +189,30 @@ internal sealed class NodeSupervisor(ClusterContext context)
         }
     }
 
-    /// <summary>
-    /// Returns the command that runs the server. kvctl also looks for the server in the directory where the build
-    /// scripts put it.
-    /// </summary>
-    private string[] FindServer()
+    /// <summary>Returns the command that runs the server as a stopped node.</summary>
+    private string[] PrepareServer(int node)
+    {
+        string server = FindServer();
+        if (server == BundledServer)
+        {
+            // A later build, or an update of the tool, replaces these files. That fails on Windows while a node uses
+            // them, and elsewhere the node would load files of two builds.
+            DirectoryInfo copy = new(_cluster.RunFile(node, "server"));
+            ClusterDirectory.Delete(copy.FullName);
+            copy.Create();
+            foreach (FileInfo file in new FileInfo(server).Directory!.GetFiles())
+            {
+                file.CopyTo(Path.Combine(copy.FullName, file.Name));
+            }
+
+            server = Path.Combine(copy.FullName, Path.GetFileName(server));
+        }
+
+        return server.EndsWith(".dll") ? ["dotnet", server] : [server];
+    }
+
+    /// <summary>Returns the server's full path. A native kvctl has it in its own directory.</summary>
+    private string FindServer()
     {
         string name = OperatingSystem.IsWindows() ? "raftstore.exe" : "raftstore";
         string[] candidates = context.Io.Variable("RAFTSTORE") is { } given
@@ -195,17 +220,16 @@ internal sealed class NodeSupervisor(ClusterContext context)
             :
             [
                 Path.Combine(AppContext.BaseDirectory, name),
-                Path.Combine(AppContext.BaseDirectory, "..", "raftstore", "raftstore.dll"),
+                BundledServer,
                 .. (context.Io.Variable("PATH") ?? "")
                     .Split(Path.PathSeparator, StringSplitOptions.RemoveEmptyEntries)
                     .Select(directory => Path.Combine(directory, name)),
             ];
-        string server = Path.GetFullPath(
+        return Path.GetFullPath(
             candidates.FirstOrDefault(File.Exists)
                 ?? throw ClusterException.Usage(
                     $"The server {context.Io.Variable("RAFTSTORE") ?? name} was not found: set RAFTSTORE to its path."
                 )
         );
-        return server.EndsWith(".dll") ? ["dotnet", server] : [server];
     }
 }

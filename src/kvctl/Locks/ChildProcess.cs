@@ -6,40 +6,27 @@ namespace RaftStore.Kvctl.Locks;
 /// <summary>Runs a child process as a shell would, and kills it when its lock is lost.</summary>
 internal static partial class ChildProcess
 {
-    /// <summary>The errno for a file that does not exist.</summary>
-    private const int NoEntry = 2;
-
-    /// <summary>The errno for a directory.</summary>
-    private const int IsDirectory = 21;
-
-    /// <summary>X_OK, for access(2).</summary>
-    private const int ExecuteAccess = 1;
-
     private const int BrokenPipeSignal = 13;
+    private const int AlarmSignal = 14;
     private const int TerminateSignal = 15;
-    private const int StopSignal = 19;
 
     /// <summary>SIG_IGN.</summary>
     private const nint IgnoreHandler = 1;
-
-    /// <summary>
-    /// SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2 and SIGALRM. By default they would end only kvctl, and the child would run on
-    /// without the lock.
-    /// </summary>
-    private static readonly PosixSignal[] SurvivedSignals =
-    [
-        PosixSignal.SIGHUP,
-        PosixSignal.SIGQUIT,
-        (PosixSignal)10,
-        (PosixSignal)12,
-        (PosixSignal)14,
-    ];
 
     /// <summary>
     /// How long the child may clean up after Ctrl-C or SIGTERM. kvctl itself ends a minute after those, and the child
     /// must be gone by then.
     /// </summary>
     private static readonly TimeSpan InterruptGracePeriod = TimeSpan.FromSeconds(25);
+
+    // macOS numbers these signals as BSD does.
+    private static int UserSignal1 => OperatingSystem.IsLinux() ? 10 : 30;
+
+    private static int UserSignal2 => OperatingSystem.IsLinux() ? 12 : 31;
+
+    private static int StopSignal => OperatingSystem.IsLinux() ? 19 : 17;
+
+    private static int TerminalStopSignal => OperatingSystem.IsLinux() ? 20 : 18;
 
     /// <summary>Starts a program, and waits until it has ended.</summary>
     /// <param name="interrupted">
@@ -58,7 +45,7 @@ internal static partial class ChildProcess
     {
         List<PosixSignalRegistration> survived =
         [
-            .. SurvivedSignals.Select(signal => PosixSignalRegistration.Create(signal, sent => sent.Cancel = true)),
+            .. SurvivedSignals().Select(signal => PosixSignalRegistration.Create(signal, sent => sent.Cancel = true)),
         ];
         try
         {
@@ -92,12 +79,36 @@ internal static partial class ChildProcess
         }
     }
 
+    /// <summary>By default these would end only kvctl, and the child would run on without the lock.</summary>
+    private static PosixSignal[] SurvivedSignals()
+    {
+        if (OperatingSystem.IsWindows())
+        {
+            // This stands for Ctrl-Break.
+            return [PosixSignal.SIGQUIT];
+        }
+
+        return
+        [
+            PosixSignal.SIGHUP,
+            PosixSignal.SIGQUIT,
+            (PosixSignal)UserSignal1,
+            (PosixSignal)UserSignal2,
+            (PosixSignal)AlarmSignal,
+        ];
+    }
+
     /// <summary>
     /// Signals a process, and on Linux its present descendants too. They are found first, because a shell that ends
-    /// would orphan them.
+    /// would orphan them. Does nothing on Windows, which has no such signals.
     /// </summary>
     private static void SignalTree(int root, int signal)
     {
+        if (OperatingSystem.IsWindows())
+        {
+            return;
+        }
+
         string[] directories = OperatingSystem.IsLinux() ? Directory.GetDirectories("/proc") : [];
         ILookup<string?, string> children = directories.ToLookup(ReadParentId);
         Queue<int> left = new([root]);
@@ -125,56 +136,22 @@ internal static partial class ChildProcess
         }
     }
 
-    /// <summary>
-    /// Starts a program from the PATH. .NET would look beside kvctl and in the current directory first, where anybody
-    /// may have put a file.
-    /// </summary>
     /// <exception cref="Win32Exception">The program cannot be run.</exception>
     private static Process Start(ProcessStartInfo start)
     {
-        string? file = start.FileName;
-        if (!file.Contains('/'))
+        start.FileName = ProgramPath.Find(start.FileName);
+        if (!OperatingSystem.IsWindows())
         {
-            string[] directories = (Environment.GetEnvironmentVariable("PATH") ?? "/usr/bin:/bin").Split(':');
-            file = directories
-                .Select(directory => Path.Combine(directory, start.FileName))
-                .FirstOrDefault(IsExecutable);
+            // .NET ignores SIGPIPE, and a child would inherit that, so that its pipelines never end. A handler that
+            // does nothing is not inherited, and libc's getpid serves as such a handler.
+            SetHandler(BrokenPipeSignal, NativeLibrary.GetExport(NativeLibrary.GetMainProgramHandle(), "getpid"));
+
+            // Ctrl-Z would stop the renewals, but not every process of the child. So kvctl ignores SIGTSTP, and the
+            // child inherits that.
+            SetHandler(TerminalStopSignal, IgnoreHandler);
         }
 
-        if (file is null || Access(file, ExecuteAccess) != 0)
-        {
-            throw new Win32Exception(file is null ? NoEntry : Marshal.GetLastPInvokeError());
-        }
-
-        if (Directory.Exists(file))
-        {
-            throw new Win32Exception(IsDirectory);
-        }
-
-        // .NET ignores SIGPIPE, and a child would inherit that, so that its pipelines never end. A handler that does
-        // nothing is not inherited, and libc's getpid serves as such a handler.
-        SetHandler(BrokenPipeSignal, NativeLibrary.GetExport(NativeLibrary.GetMainProgramHandle(), "getpid"));
-
-        // Ctrl-Z would stop the renewals, but not every process of the child. So kvctl ignores SIGTSTP, and the child
-        // inherits that.
-        int terminalStopSignal = OperatingSystem.IsLinux() ? 20 : 18;
-        SetHandler(terminalStopSignal, IgnoreHandler);
-
-        // Path.GetFullPath would remove ".." without following symbolic links.
-        start.FileName = Path.IsPathRooted(file) ? file : Path.Combine(CurrentDirectory(), file);
         return Process.Start(start)!;
-    }
-
-    private static string CurrentDirectory()
-    {
-        try
-        {
-            return Environment.CurrentDirectory;
-        }
-        catch (FileNotFoundException)
-        {
-            throw new Win32Exception(NoEntry);
-        }
     }
 
     /// <summary>Its result is ignored, because the process may have just ended.</summary>
@@ -183,9 +160,4 @@ internal static partial class ChildProcess
 
     [LibraryImport("libc", EntryPoint = "signal")]
     private static partial nint SetHandler(int signal, nint handler);
-
-    [LibraryImport("libc", EntryPoint = "access", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
-    private static partial int Access(string path, int mode);
-
-    private static bool IsExecutable(string path) => Access(path, ExecuteAccess) == 0 && !Directory.Exists(path);
 }

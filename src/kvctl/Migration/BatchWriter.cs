@@ -52,8 +52,7 @@ internal static class BatchWriter
                     string scope = prefix.IsEmpty
                         ? "every other later change in the whole store"
                         : "the prefix's later changes";
-                    string revert =
-                        $"kvctl revert {TextFormat.ShellWord(prefix.ToString())} --to {pipeline.Revision - 1}";
+                    string revert = $"kvctl revert {ShellSyntax.Word(prefix.ToString())} --to {pipeline.Revision - 1}";
                     session.Note(
                         $"to undo it and {scope}: {revert} (with --from-backup, if the history has no room for the old values)"
                     );

@@ -41,7 +41,7 @@ internal static class PrefixHint
             return false;
         }
 
-        string word = TextFormat.ShellWord(name);
+        string word = ShellSyntax.Word(name);
         session.Note(
             $"{word} is only a prefix, of keys such as {TerminalEscaper.Line(first.Key.Span)}. Try: kvctl {command.Replace("PREFIX", word)}"
         );

@@ -23,12 +23,6 @@ internal static class TextFormat
         return $"{Math.Round(number, decimals)} {units[unit]}";
     }
 
-    /// <summary>Quotes an argument of a suggested command line, unless a shell would leave it alone.</summary>
-    public static string ShellWord(string text) =>
-        text.Length > 0 && text.All(character => char.IsAsciiLetterOrDigit(character) || "/._-:".Contains(character))
-            ? text
-            : $"'{text.Replace("'", "'\\''")}'";
-
     /// <summary>Breaks lines so that they fit a width. A word that is longer than the width stays whole.</summary>
     public static string Wrap(string text, int width) => HelpWriter.Wrap(text, width);
 }

@@ -12,6 +12,7 @@ internal static class AssemblyLoader
     /// <param name="images">The bytes of each assembly, which this method modifies.</param>
     public static Architecture Load(params IEnumerable<byte[]> images)
     {
+        Requires.Unix("ArchUnitNET keeps its files open, so that they could not be deleted");
         DirectoryInfo directory = Directory.CreateTempSubdirectory("raftstore-assemblies-");
         try
         {

@@ -61,8 +61,8 @@ public sealed class KvStoreDeterminismTests
     }
 
     [Theory]
-    [InlineData(0, "3553989853bbd945e95d90a226924a6b")]
-    [InlineData(4, "9ebb1d539e1709c7cff35367e2c8821a")]
+    [InlineData(0, "2e8d047a611f60673a6d8937ecfa9207")]
+    [InlineData(4, "61950e4591aa9fc4fcfd2b18503d0185")]
     public void Apply_FixedLog_GivesGoldenHash(int transactOneIn, string hash)
     {
         // The hash may change only together with the rules version, which is part of it. Otherwise nodes of two builds

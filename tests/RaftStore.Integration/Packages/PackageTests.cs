@@ -1,5 +1,4 @@
 using System.IO.Compression;
-using System.Security.Cryptography;
 using System.Text.RegularExpressions;
 using System.Xml.Linq;
 using RaftStore.Testing;
@@ -58,12 +57,6 @@ public sealed class PackageTests
                     File.Exists(Path.Combine(Workspace.Feed, $"{name}.{Workspace.Version}.nupkg")),
                     $"{name} was not packed."
                 )
-        );
-        Assert.All([path + ".nupkg", path + ".snupkg"], file =>
-            Assert.Contains(
-                $"{Convert.ToHexStringLower(SHA256.HashData(File.ReadAllBytes(file)))}  nuget/{Path.GetFileName(file)}",
-                File.ReadLines(Path.Combine(Workspace.Feed, "..", "SHA256SUMS"))
-            )
         );
     }
 
@@ -144,6 +137,126 @@ public sealed class PackageTests
         string published = await File.ReadAllTextAsync(manifest);
         Assert.Contains("{store-connection-string.value}", published);
         Assert.DoesNotContain("store-n1", published);
+    }
+
+    [Fact]
+    public async Task Tool_Installed_RunsALocalClusterAndKillsItsNodes()
+    {
+        using Workspace workspace = new();
+        await workspace.DotnetAsync(
+            "tool",
+            "install",
+            "RaftStore.Kvctl",
+            "--prerelease",
+            "--tool-path=tools",
+            $"--source={Workspace.Feed}"
+        );
+        int port = Ports.NextBase();
+        string[] kvctl =
+        [
+            .. new[] { "env", "-C", workspace.PathOf(""), "-u", "RAFTSTORE" },
+            .. new[] { $"BASE_PORT={port}", $"KVCTL_ENDPOINTS=127.0.0.1:{port + 1}", "tools/kvctl" },
+        ];
+        try
+        {
+            await Programs.RunAsync([.. kvctl, "cluster", "up"]);
+
+            string report = await Programs.RunAsync([.. kvctl, "check", "--chaos", "kill", "--duration", "15s"]);
+
+            Assert.Matches(@"kill n\d", report);
+        }
+        finally
+        {
+            await Programs.RunAsync([.. kvctl, "cluster", "wipe"]);
+        }
+    }
+
+    [Fact]
+    public async Task DotnetRun_InTheCheckout_RunsALocalCluster()
+    {
+        using TempDirectory data = new();
+        string[] kvctl =
+        [
+            .. new[] { "env", "-C", Repository.Root, "-u", "RAFTSTORE" },
+            .. new[] { $"BASE_PORT={Ports.NextBase()}", $"DATA_DIR={data.PathOf("cluster")}" },
+            .. new[] { ServerProgram.DotnetPath, "run", "--project", "src/kvctl", "--" },
+        ];
+        try
+        {
+            string hints = await Programs.RunAsync([.. kvctl, "cluster", "up"]);
+
+            Assert.Contains("dotnet run --project src/kvctl -- put greeting hello", hints);
+        }
+        finally
+        {
+            await Programs.RunAsync([.. kvctl, "cluster", "wipe"]);
+        }
+    }
+
+    /// <summary>The configuration is that of docs/dotnet.md, with the test's folders in place of its sources.</summary>
+    [Fact]
+    public async Task SourceMapping_AStrangerHasTheSameNameAndVersion_TakesTheTeamsPackage()
+    {
+        using Workspace workspace = new();
+        workspace.Write("Stranger/RaftStore.Client.csproj", ProjectWith(""));
+        await workspace.DotnetAsync("pack", "Stranger", $"-p:Version={Workspace.Version}", "--output", "public");
+        workspace.Write("App/App.csproj", ProjectWith(Workspace.Reference("RaftStore.Client")));
+        string guide = Regex.Match(Repository.Read("docs/dotnet.md"), "(?s)<configuration>.*</configuration>").Value;
+        workspace.Write(
+            "nuget.config",
+            Regex.Replace(guide, """(?<=key="(nuget.org|raftstore)" value=")[^"]*""", source =>
+                source.Groups[1].Value == "raftstore" ? Workspace.Feed : workspace.PathOf("public")
+            )
+        );
+
+        await workspace.DotnetAsync("restore", "App");
+
+        string package = $"raftstore.client/{Workspace.Version}/raftstore.client.{Workspace.Version}.nupkg";
+        Assert.Equal(
+            File.ReadAllBytes(Path.Combine(Workspace.Feed, $"RaftStore.Client.{Workspace.Version}.nupkg")),
+            File.ReadAllBytes(workspace.PathOf($".cache/{package}"))
+        );
+
+        // Without the team's feed, the restore fails rather than take the stranger's package.
+        Directory.Delete(workspace.PathOf(".cache/raftstore.client"), recursive: true);
+        Directory.CreateDirectory(workspace.PathOf("empty"));
+        workspace.Write(
+            "nuget.config",
+            File.ReadAllText(workspace.PathOf("nuget.config")).Replace(Workspace.Feed, "empty")
+        );
+        Exception refusal = await Assert.ThrowsAnyAsync<Exception>(() => workspace.DotnetAsync("restore", "App"));
+        Assert.Contains("NU1101", refusal.Message);
+
+        static string ProjectWith(string reference) =>
+            $"""
+                <Project Sdk="Microsoft.NET.Sdk">
+                  <PropertyGroup><TargetFramework>net10.0</TargetFramework><NuGetAudit>false</NuGetAudit></PropertyGroup>
+                  <ItemGroup>{reference}</ItemGroup>
+                </Project>
+                """;
+    }
+
+    /// <summary>They cannot run here, so this only shows that all their packages exist for that system.</summary>
+    [Fact]
+    public async Task Programs_ForMacOS_AreBuilt()
+    {
+        // A build for one system would change the checkout's obj folders.
+        using TempDirectory copy = new();
+        await Programs.RunAsync(
+            "sh",
+            "-c",
+            """cd "$0" && tar -c --exclude=bin --exclude=obj src Directory.* global.json | tar -x -C "$1" """,
+            Repository.Root,
+            copy.FullName
+        );
+        foreach (string program in new[] { "raftstore", "kvctl" })
+        {
+            string[] options = ["--runtime", "osx-arm64", "--self-contained", "--output", copy.PathOf("out")];
+            await Programs.RunAsync([ServerProgram.DotnetPath, "publish", copy.PathOf("src", program), .. options]);
+
+            // The magic number of a 64-bit Mach-O file, and the number of the ARM64 architecture.
+            Assert.Equal("CFFAEDFE0C000001", Convert.ToHexString(File.ReadAllBytes(copy.PathOf("out", program))[..8]));
+        }
     }
 
     private static void AssertPassed(string output) => Assert.Matches(@"Failed: +0, Passed: +[1-9]", output);

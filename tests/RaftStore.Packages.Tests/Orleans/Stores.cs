@@ -29,7 +29,8 @@ public sealed class Stores : IAsyncLifetime
             new()
             {
                 NodeCount = 1,
-                UseTls = true,
+                // Wine has no keys on elliptic curves, and a failure here would fail all tests of this assembly.
+                UseTls = Environment.GetEnvironmentVariable("WINEPREFIX") is null,
                 UseAuthentication = true,
             }
         );

@@ -10,6 +10,8 @@ public sealed class ProcessTuningTests
     private const int OtherPolicy = 0;
     private const int BatchPolicy = 3;
 
+    public ProcessTuningTests() => Requires.Linux("it reads Linux's scheduling policy");
+
     // Defect: the average of four steady clients never reached the threshold of four.
     [Theory]
     [InlineData(64, true)]

@@ -38,6 +38,7 @@ public sealed class StartConditionsTests : IDisposable
     [Fact]
     public void Volume_InFstabButNotMounted_IsMissingUnlessTheDataIsThere()
     {
+        Requires.Linux("a node waits for its volume only there");
         string volume = _directory.PathOf("a volume");
         File.WriteAllText(
             Fstab,
@@ -55,6 +56,7 @@ public sealed class StartConditionsTests : IDisposable
     [Fact]
     public void Volume_ReachedThroughALink_IsJudgedByItsRealPath()
     {
+        Requires.Linux("a node waits for its volume only there");
         string mountPoint = Directory.CreateDirectory(_directory.PathOf("mnt")).FullName;
         Directory.CreateSymbolicLink(_directory.PathOf("a volume"), "mnt");
         Directory.CreateSymbolicLink(_directory.PathOf("mounted"), "/proc");
@@ -70,6 +72,7 @@ public sealed class StartConditionsTests : IDisposable
     [Fact]
     public void Volume_IsABindMount_IsMountedOnceItShowsItsSource()
     {
+        Requires.Linux("a node waits for its volume only there");
         string mountPoint = Directory.CreateDirectory(_directory.PathOf("mnt")).FullName;
         ServerSettings settings = Settings with { DataPath = mountPoint };
         File.WriteAllText(Fstab, $"/proc {mountPoint} none nofail,bind\n");
@@ -93,6 +96,7 @@ public sealed class StartConditionsTests : IDisposable
     [Fact]
     public void Link_ToAVolumeThatComesLate_IsMissingUntilItsTargetExists()
     {
+        Requires.Linux("a node waits for its volume only there");
         string target = _directory.PathOf("mnt", "raftstore");
         Directory.CreateSymbolicLink(_directory.PathOf("a volume"), target);
         Assert.StartsWith(target, Find(Settings));

@@ -140,7 +140,7 @@ public sealed class DataDirectoryTests
 
         Assert.Equal(3, await node.Server.ExitCodeAsync());
         string lastLine = LastLine(node.Server.Output);
-        Assert.Contains(file, lastLine);
+        Assert.Contains(Path.GetFileName(file), lastLine);
         Assert.Matches(@"offset \d+", lastLine);
     }
 

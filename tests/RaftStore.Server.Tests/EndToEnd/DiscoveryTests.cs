@@ -10,6 +10,8 @@ public sealed class DiscoveryTests
 {
     private const string Name = DiscoveringNode.DnsName;
 
+    public DiscoveryTests() => Requires.Linux("its nodes listen on 127.0.0.2 and up");
+
     [Fact]
     public async Task Nodes_FoundByDns_FormOneClusterAndKeepAFourthAsASpare()
     {

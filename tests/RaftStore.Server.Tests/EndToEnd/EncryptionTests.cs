@@ -193,6 +193,7 @@ public sealed class EncryptionTests : IDisposable
     [Fact]
     public async Task Key_InsideTheDataDirectoryBehindLinks_IsRefused()
     {
+        Requires.Linux("a node resolves the links to its key only there");
         string data = Directory.CreateDirectory(_directory.PathOf("data")).FullName;
         await File.WriteAllTextAsync(Path.Combine(data, "key"), NewKey());
         File.CreateSymbolicLink(KeyFile, Path.Combine(data, "key"));
@@ -276,7 +277,10 @@ public sealed class EncryptionTests : IDisposable
     {
         try
         {
-            return File.ReadAllBytes(file);
+            using FileStream open = new(file, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
+            using MemoryStream content = new();
+            open.CopyTo(content);
+            return content.ToArray();
         }
         catch (FileNotFoundException)
         {

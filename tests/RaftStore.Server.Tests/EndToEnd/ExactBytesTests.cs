@@ -35,6 +35,7 @@ public sealed class ExactBytesTests(SharedCluster shared) : IClassFixture<Shared
     [Fact]
     public async Task DataDirectory_Created_IsPrivateToItsOwner()
     {
+        Requires.Unix("it reads file modes");
         LoopbackCluster cluster = shared.Cluster;
 
         Assert.Equal(

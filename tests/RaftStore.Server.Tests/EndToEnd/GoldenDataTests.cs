@@ -46,19 +46,19 @@ public sealed class GoldenDataTests : IDisposable
     {
         string golden = Unpack(version);
         JsonNode recorded = GoldenData.Read(golden, "status.json")["stateHash"]!;
-        BackupFile backup = BackupFile.Check(new PosixFileSystem(), Path.Combine(golden, "backup.snap"));
+        BackupFile backup = BackupFile.Check(FileSystems.Default, Path.Combine(golden, "backup.snap"));
 
         // The backup's file states the hash that its writer had after the last write.
         Assert.Equal((string)recorded["hash"]!, HashAfter((long)recorded["index"]!));
         Assert.Equal(backup.Facts.StateHash, HashAfter(backup.Metadata.LastIncluded.Index));
         Assert.Equal(
             backup.Facts.StateHash,
-            BackupFile.Load(new PosixFileSystem(), Path.Combine(golden, "backup.snap")).Current.Hash
+            BackupFile.Load(FileSystems.Default, Path.Combine(golden, "backup.snap")).Current.Hash
         );
 
         string HashAfter(long index)
         {
-            PosixFileSystem files = new();
+            IFileSystem files = FileSystems.Default;
             using DataDirectory directory = DataDirectory.Open(
                 files,
                 Path.Combine(golden, "data"),
@@ -101,7 +101,7 @@ public sealed class GoldenDataTests : IDisposable
     public void BackupTarget_Restored_HasTheKeysOfTheLastSnapshot(int version)
     {
         string golden = Unpack(version);
-        using KvStore expected = BackupFile.Load(new PosixFileSystem(), Path.Combine(golden, "backup.snap"));
+        using KvStore expected = BackupFile.Load(FileSystems.Default, Path.Combine(golden, "backup.snap"));
         using BackupArchive archive = new(
             Path.Combine(golden, "target"),
             s3Endpoint: null,
@@ -174,7 +174,7 @@ public sealed class GoldenDataTests : IDisposable
     /// <returns>The last index.</returns>
     private static long RewriteLog(string path, Func<IReadOnlyList<EntryBatch>, EntryBatch[]> change)
     {
-        PosixFileSystem files = new();
+        IFileSystem files = FileSystems.Default;
         using DataDirectory directory = DataDirectory.Open(files, path);
         ClusterId cluster = directory.Identity!.Cluster;
         RecoveredLog found = WriteAheadLog.Read(files, directory.WalPath, cluster, new WalOptions(), EntryId.Zero);

@@ -91,7 +91,7 @@ public sealed class ManyKeysTests
     /// <summary>Writes a snapshot that reaches further than the log.</summary>
     private static void GiveState(string path, KvView state)
     {
-        PosixFileSystem files = new();
+        IFileSystem files = FileSystems.Default;
         using DataDirectory directory = DataDirectory.Open(files, path);
         NodeIdentity identity = directory.Identity!;
         SnapshotStore snapshots = SnapshotStore.Open(files, directory.SnapshotPath, identity.Cluster);

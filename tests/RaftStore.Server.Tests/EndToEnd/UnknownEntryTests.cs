@@ -133,7 +133,7 @@ public sealed class UnknownEntryTests
     /// <returns>Its index.</returns>
     private static long AppendTo(string path, byte[] command, long? clusterTimeMs, bool isCommitted = true)
     {
-        PosixFileSystem files = new();
+        IFileSystem files = FileSystems.Default;
         using DataDirectory directory = DataDirectory.Open(files, path);
         using WriteAheadLog log = WriteAheadLog.Open(
             files,
@@ -164,7 +164,7 @@ public sealed class UnknownEntryTests
 
     private static List<string> Entries(string path)
     {
-        PosixFileSystem files = new();
+        IFileSystem files = FileSystems.Default;
         using DataDirectory directory = DataDirectory.Open(files, path);
         RecoveredLog found = WriteAheadLog.Read(
             files,

@@ -6,6 +6,8 @@ namespace RaftStore.EndToEnd.Tests;
 /// <summary>Real files that vanish under running nodes. Source: bitnami/charts issue 36480.</summary>
 public sealed class VanishedFilesTests
 {
+    public VanishedFilesTests() => Requires.Linux("a node notices a replaced file only there");
+
     [Fact]
     public async Task Files_RemovedUnderAnIdleNode_AreWrittenAgain()
     {

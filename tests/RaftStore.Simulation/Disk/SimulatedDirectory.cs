@@ -6,6 +6,9 @@ namespace RaftStore.Simulation.Disk;
 /// </summary>
 internal sealed class SimulatedDirectory
 {
+    /// <summary>On Windows, the methods of <see cref="Path"/> turn slashes into backslashes.</summary>
+    public static readonly char[] Separators = ['/', Path.DirectorySeparatorChar];
+
     /// <summary>Tells this directory from the others on its disk; null until somebody asks.</summary>
     public ulong? Inode { get; set; }
 
@@ -21,7 +24,7 @@ internal sealed class SimulatedDirectory
         object? named = this;
         for (int start = 0; start < path.Length; )
         {
-            int end = path.IndexOf('/', start) is >= 0 and int slash ? slash : path.Length;
+            int end = path.IndexOfAny(Separators, start) is >= 0 and int slash ? slash : path.Length;
             if (path.AsSpan(start..end) is not ("" or "."))
             {
                 SimulatedDirectory? directory = named as SimulatedDirectory;

@@ -462,9 +462,10 @@ public class SimulatedDisk : IFileSystem
         }
     }
 
-    private static string ParentOf(string path) => path.LastIndexOf('/') is > 0 and int slash ? path[..slash] : "";
+    private static string ParentOf(string path) =>
+        path.LastIndexOfAny(SimulatedDirectory.Separators) is > 0 and int slash ? path[..slash] : "";
 
-    private static string NameOf(string path) => path[(path.LastIndexOf('/') + 1)..];
+    private static string NameOf(string path) => path[(path.LastIndexOfAny(SimulatedDirectory.Separators) + 1)..];
 
     private static StorageIoException Failure(string operation, string path, int errno, string reason) =>
         new(operation, path, -1, errno, reason);

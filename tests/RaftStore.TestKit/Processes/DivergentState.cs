@@ -20,7 +20,7 @@ public static class DivergentState
     /// </summary>
     public static void Write(string path, string key, string value)
     {
-        PosixFileSystem files = new();
+        IFileSystem files = FileSystems.Default;
         using DataDirectory directory = DataDirectory.Open(files, path);
         NodeIdentity identity = directory.Identity!;
         RecoveredLog log = WriteAheadLog.Read(

@@ -16,6 +16,7 @@ public sealed record ProgramResult(int Code, string Output, string Errors)
     /// <summary>Runs a program. If it hangs, it is killed with its children, and the test fails.</summary>
     public static async Task<ProgramResult> RunAsync(ProcessStartInfo start)
     {
+        Requires.UnixIfNamed(start.FileName);
         start.RedirectStandardOutput = true;
         start.RedirectStandardError = true;
         using Process process = Process.Start(start)!;

@@ -64,6 +64,7 @@ public sealed class ServerProcess : IRunningProgram
     /// <summary>Starts any program, given with its arguments.</summary>
     public static ServerProcess StartProgram(IReadOnlyList<string> command)
     {
+        Requires.UnixIfNamed(command[0]);
         var start = new ProcessStartInfo(command[0], command.Skip(1))
         {
             RedirectStandardOutput = true,
@@ -81,11 +82,7 @@ public sealed class ServerProcess : IRunningProgram
 
     public void Kill()
     {
-        if (!_process.HasExited)
-        {
-            Signal(Signals.Kill);
-        }
-
+        _process.Kill();
         _process.WaitForExit();
     }
 

@@ -10,11 +10,14 @@ public static partial class Signals
     public const int Interrupt = 2;
     public const int Kill = 9;
     public const int Terminate = 15;
-    public const int Continue = 18;
-    public const int Stop = 19;
+
+    public static int Continue => OperatingSystem.IsLinux() ? 18 : 19;
+
+    public static int Stop => OperatingSystem.IsLinux() ? 19 : 17;
 
     public static void Send(int processId, int signal)
     {
+        Requires.Unix("it sends signals");
         if (SendSignal(processId, signal) != 0)
         {
             throw new Win32Exception(Marshal.GetLastPInvokeError());

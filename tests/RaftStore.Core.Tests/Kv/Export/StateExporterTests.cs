@@ -145,7 +145,7 @@ public sealed class StateExporterTests
             .. view.ItemsAt(view.Revision)
                 .Select(item => $"{Bytes.Describe(item)} {view.AttributionOf(item.Key.Span)}"),
             .. view
-                .Summary.Tables.Filled.Where(table => table is not ClockView)
+                .Summary.Tables.Filled.Where(table => table is not (ClockView or DroppedDeletionView))
                 .Select(table => $"{table.Id} {table.Hash}"),
             $"{view.Revision} {view.AppliedIndex} {view.ClusterTimeMs} {view.LiveBytes}",
         ];

@@ -98,7 +98,7 @@ public sealed class KvSnapshotTests
         + "08000000"
         + "0000000000000000";
 
-    private const string GoldenRules = "07000000" + "00000000" + "0100000000000000" + "04000000" + "12000000";
+    private const string GoldenRules = "07000000" + "00000000" + "0100000000000000" + "04000000" + "13000000";
 
     private const int KeysAt = 112 + 16 + (8 * 16) + 16 + 8;
 
@@ -134,23 +134,34 @@ public sealed class KvSnapshotTests
     [Fact]
     public void WriteSnapshot_SmallStore_HasGoldenBytes()
     {
-        const string Golden =
+        // The deletion of "b" at revision 5 was dropped. It is in one cell of each of the first two rows.
+        long[] cells = new long[12 * 32];
+        cells[31] = 5;
+        cells[63] = 5;
+        string droppedDeletions =
+            "0D000000"
+            + "00000000"
+            + "0100000000000000"
+            + "000C0000"
+            + Convert.ToHexString(MemoryMarshal.AsBytes(cells.AsSpan()));
+        string golden =
             // magic, rules version
             "52534B56534E4150"
-            + "12000000"
-            + "02000000"
+            + "13000000"
+            + "03000000"
             + GoldenRevisions
             // dropped revision, events owed
             + "0500000000000000"
             + "0000000000000000"
             + GoldenNumbers
             // hash over the tables, state hash
-            + "A3C74B258A83080B07FBD2C3D424D638"
-            + "CCEB9005729A64F91B1C9F6B48E08FFE"
+            + "4333982B5B583FF3D61D99E83AAA7936"
+            + "F6DE70EAAE15E9E813F7D954EC5AC78B"
             + GoldenSettings
             + GoldenRules
+            + droppedDeletions
             + GoldenKeys;
-        Assert.Equal(Golden, Convert.ToHexString(Write(SmallStore().Current)));
+        Assert.Equal(golden, Convert.ToHexString(Write(SmallStore().Current)));
     }
 
     [Fact]

@@ -8,6 +8,8 @@ public sealed class AppendFileTests : IDisposable
 
     private string Path => _directory.PathOf("log");
 
+    public AppendFileTests() => Requires.Linux("it calls Linux's C library, and uses /dev/full");
+
     public void Dispose() => _directory.Dispose();
 
     [Theory]

@@ -160,7 +160,7 @@ public abstract class FileSystemContract : IDisposable
         _files.Open(_root + "/f", FileOpenMode.CreateNew).Dispose();
 
         Assert.Equal($"{_root}/f: it is a file, not a directory", Refused(_root + "/f"));
-        Assert.Equal($"{_root}/f/d: {_root}/f is a file, not a directory", Refused(_root + "/f/d"));
+        Assert.Equal($"{_root}/f/d: {Path.Combine(_root, "f")} is a file, not a directory", Refused(_root + "/f/d"));
 
         string Refused(string path) =>
             Assert.Throws<DataDirectoryException>(() => DataDirectory.Open(_files, path)).Message;
@@ -208,14 +208,14 @@ public abstract class FileSystemContract : IDisposable
     [Fact]
     public void Names_OfEachKind_AreListedInOrdinalOrder()
     {
-        foreach (string name in new[] { "b", "B", "a", "ä" })
+        foreach (string name in new[] { "b", "C", "a", "ä" })
         {
             _files.Open($"{_root}/{name}", FileOpenMode.CreateNew).Dispose();
         }
 
         _files.CreateDirectory(_root + "/dir");
 
-        Assert.Equal(new[] { "B", "a", "b", "ä" }, _files.ListFiles(_root));
+        Assert.Equal(new[] { "C", "a", "b", "ä" }, _files.ListFiles(_root));
         Assert.Equal(new[] { "dir" }, _files.ListDirectories(_root));
         Assert.True(_files.FileExists(_root + "/a"));
         Assert.False(_files.FileExists(_root + "/dir"));
@@ -223,13 +223,14 @@ public abstract class FileSystemContract : IDisposable
         Assert.True(_files.DirectoryExists(_root + "/dir"));
         Assert.False(_files.DirectoryExists(_root + "/a"));
         _files.Rename(_root + "/a", _root + "/b");
-        _files.Delete(_root + "/B");
+        _files.Delete(_root + "/C");
         Assert.Equal(new[] { "b", "ä" }, _files.ListFiles(_root));
     }
 
     [Fact]
     public void File_RenamedAndDeletedWhileOpen_StaysReadable()
     {
+        Requires.Unix("a deleted file may keep its name there until it is closed");
         using IFile file = _files.Open(_root + "/f", FileOpenMode.CreateNew);
         using IFile reader = _files.Open(_root + "/f", FileOpenMode.Read);
 

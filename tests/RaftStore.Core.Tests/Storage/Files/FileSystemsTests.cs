@@ -11,8 +11,15 @@ public sealed class FileSystemsTests
     [InlineData("portable", true, typeof(PortableFileSystem))]
     [InlineData(null, false, typeof(PortableFileSystem))]
     [InlineData("portable", false, typeof(PortableFileSystem))]
-    public void Select_ValidName_ReturnsThatFileSystem(string? name, bool isLinux, Type expected) =>
+    public void Select_ValidName_ReturnsThatFileSystem(string? name, bool isLinux, Type expected)
+    {
+        if (isLinux)
+        {
+            Requires.Linux("it selects Linux's file system");
+        }
+
         Assert.IsType(expected, FileSystems.Select(name, isLinux));
+    }
 
     [Theory]
     [InlineData("memory", true)]

@@ -243,6 +243,7 @@ public sealed class GuardedFileSystemTests
     [Fact]
     public void Rewrite_FileIsTruncatedWhileItIsCopied_PutsNothingInItsPlace()
     {
+        Requires.Unix("it overwrites an open file");
         string root = Directory.CreateTempSubdirectory("raftstore-storage-").FullName;
         File.WriteAllBytes($"{root}/moved", new byte[8 << 20]);
         HeldFile held = new(FileSystems.Default);

@@ -9,6 +9,7 @@ public sealed class PortableFileSystemTests() : FileSystemContract(new PortableF
     [Fact]
     public void Modes_NewFiles_AllowOnlyOwner()
     {
+        Requires.Unix("it reads file modes");
         Files.CreateDirectory(Root + "/d/e");
         using IFile file = Files.Open(Root + "/d/e/f", FileOpenMode.CreateNew);
 
@@ -22,6 +23,7 @@ public sealed class PortableFileSystemTests() : FileSystemContract(new PortableF
     [Fact]
     public void Lock_HeldThroughEitherFileSystem_ExcludesTheOther()
     {
+        Requires.Linux("it calls Linux's C library");
         PosixFileSystem posix = new();
         using IDisposable? first = posix.TryLock(Root + "/a");
         using IDisposable? second = Files.TryLock(Root + "/b");
@@ -33,6 +35,7 @@ public sealed class PortableFileSystemTests() : FileSystemContract(new PortableF
     [Fact]
     public void Write_FullDevice_ReportsAFullDisk()
     {
+        Requires.Linux("it uses /dev/full");
         using IFile full = Files.Open("/dev/full", FileOpenMode.ReadWrite);
 
         Assert.True(Assert.Throws<StorageIoException>(() => full.Write(0, [1])).IsDiskFull);
@@ -55,6 +58,7 @@ public sealed class PortableFileSystemTests() : FileSystemContract(new PortableF
     [Fact]
     public void FollowLinks_LinkToAMissingFile_FindsItsPath()
     {
+        Requires.Unix("it creates symbolic links");
         File.CreateSymbolicLink(Root + "/latest", "next");
         File.CreateSymbolicLink(Root + "/next", "backup.snap");
         File.CreateSymbolicLink(Root + "/cycle", "cycle");
@@ -68,6 +72,7 @@ public sealed class PortableFileSystemTests() : FileSystemContract(new PortableF
     [Fact]
     public void IsDevice_OnlyPathsOfDevices_Are()
     {
+        Requires.Unix("it uses /dev");
         Assert.True(PortableFileSystem.IsDevice("/dev/null"));
         Assert.False(PortableFileSystem.IsDevice("/device/backup.snap"));
     }

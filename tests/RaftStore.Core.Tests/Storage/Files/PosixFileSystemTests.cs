@@ -4,7 +4,7 @@ using RaftStore.Storage.Files;
 namespace RaftStore.Storage.Tests.Files;
 
 [SupportedOSPlatform("linux")]
-public sealed class PosixFileSystemTests() : FileSystemContract(new PosixFileSystem())
+public sealed class PosixFileSystemTests() : FileSystemContract(Create())
 {
     [Fact]
     public void FollowLinks_RelativeTargetInALinkedDirectory_FindsTheRightFile()
@@ -70,5 +70,11 @@ public sealed class PosixFileSystemTests() : FileSystemContract(new PosixFileSys
         Check("pwrite", Root + "/f", badDescriptor, () => read.Write(5, [1]));
         Check("unlink", Root, isDirectory, () => Files.Delete(Root));
         Check("readdir", Root + "/missing", 0, () => Files.ListFiles(Root + "/missing"));
+    }
+
+    private static PosixFileSystem Create()
+    {
+        Requires.Linux("it calls Linux's C library");
+        return new PosixFileSystem();
     }
 }

@@ -122,8 +122,11 @@ internal sealed class ScriptedDisk : SimulatedDisk
 
     private IEnumerable<string> PathsBelow(string directory) =>
         ListFiles(directory)
-            .Select(name => Path.Combine(directory, name))
-            .Concat(ListDirectories(directory).SelectMany(name => PathsBelow(Path.Combine(directory, name))));
+            .Select(name => Path.Combine(directory, name).Replace('\\', '/'))
+            .Concat(
+                ListDirectories(directory)
+                    .SelectMany(name => PathsBelow(Path.Combine(directory, name).Replace('\\', '/')))
+            );
 }
 
 /// <summary>The process or its machine stopped here.</summary>

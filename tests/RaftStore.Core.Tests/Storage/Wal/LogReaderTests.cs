@@ -160,7 +160,7 @@ public sealed class LogReaderTests
         try
         {
             using WriteAheadLog log = WriteAheadLog.Open(
-                new PosixFileSystem(),
+                FileSystems.Default,
                 root + "/wal",
                 LogDriver.Cluster,
                 Keeping(0),

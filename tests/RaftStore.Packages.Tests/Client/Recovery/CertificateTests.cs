@@ -222,6 +222,7 @@ public sealed class CertificateTests(SingleNode node) : IDisposable
         string version = _directory.CreateSubdirectory($"{Guid.NewGuid():N}").FullName;
         File.WriteAllText(Path.Combine(version, "tls.crt"), pair.Certificate);
         File.WriteAllText(Path.Combine(version, "tls.key"), pair.Key);
+        Requires.Unix("it creates symbolic links");
         if (Directory.Exists(Link))
         {
             Directory.Delete(Link);

@@ -56,7 +56,7 @@ public sealed class SettingsLoaderTests : IDisposable
         );
 
         Assert.Equal(
-            ("n2", "/tmp/x/n2", "127.0.0.1:7502", "http://127.0.0.1:7402"),
+            ("n2", Path.GetFullPath("/tmp/x/n2"), "127.0.0.1:7502", "http://127.0.0.1:7402"),
             (settings.Name, settings.DataPath, settings.PeerAdvertise, settings.Advertise)
         );
         Assert.Equal(["n1", "n2", "n3"], settings.InitialMembers.Select(member => member.Name));

@@ -12,6 +12,7 @@ public sealed class PeerSocketTests
     [Fact]
     public void TrySend_MoreThanTheKernelAccepts_ReturnsThePart()
     {
+        Requires.Unix("it takes a send of any size");
         (PeerSocket sender, Socket receiver) = Pair(smallBuffers: true);
         using (sender)
         using (receiver)

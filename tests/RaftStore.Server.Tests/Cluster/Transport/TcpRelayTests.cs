@@ -17,6 +17,7 @@ public sealed class TcpRelayTests : IDisposable
 
     public TcpRelayTests()
     {
+        Requires.Unix("its delays call the C library");
         _target.Start();
         _relay = new(0, ((IPEndPoint)_target.LocalEndpoint).Port, new RelayLink { Delay = Delay });
         _caller.Connect(_relay.Address);

@@ -102,6 +102,7 @@ public sealed class OperatorCaseTests
     [Fact]
     public async Task Connections_LeakedByOneClient_AreEvictedForOthers()
     {
+        Requires.Linux("it connects from 127.0.0.9");
         using LoopbackCluster cluster = await LoopbackCluster.StartAsync(Launchers.Any, 1, "--connection-limit", "20");
         TestNode node = cluster.Nodes[0];
         List<TcpClient> leaked =

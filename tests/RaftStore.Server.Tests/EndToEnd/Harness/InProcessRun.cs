@@ -14,7 +14,7 @@ internal sealed class InProcessRun : IRunningProgram
     public InProcessRun(Func<InProcessRun, Task<int>> main)
     {
         Stream = Stream.Synchronized(_printed);
-        Writer = TextWriter.Synchronized(new StreamWriter(Stream) { AutoFlush = true });
+        Writer = TextWriter.Synchronized(new StreamWriter(Stream) { AutoFlush = true, NewLine = "\n" });
         Stopping = _stop.Token;
         _exit = Task.Run(() => main(this));
     }

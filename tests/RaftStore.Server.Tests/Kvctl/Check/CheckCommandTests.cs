@@ -337,6 +337,7 @@ public sealed class CheckCommandTests : IDisposable
     [Fact]
     public async Task Check_ScriptRefusesTheFirstFault_ExitsWith2AndItsMessage()
     {
+        Requires.Unix("its script is for bash");
         string script = Path.Combine(Path.GetTempPath(), $"raftstore-script-{Guid.NewGuid():n}.sh");
         await File.WriteAllTextAsync(script, "echo \"there is no cluster here ($1)\" >&2; exit 2");
         using FaultyStore store = new(_ => false);

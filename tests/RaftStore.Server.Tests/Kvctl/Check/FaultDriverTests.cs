@@ -13,6 +13,8 @@ public sealed class FaultDriverTests : IDisposable
 
     private readonly string _script = Path.Combine(Path.GetTempPath(), $"raftstore-script-{Guid.NewGuid():n}");
 
+    public FaultDriverTests() => Requires.Unix("its script is for bash");
+
     public void Dispose()
     {
         File.Delete(_script);
@@ -133,7 +135,7 @@ public sealed class FaultDriverTests : IDisposable
             ReportPath = "r.html",
             Prefix = "check/x/",
             CommandLine = "kvctl check",
-            ScriptPath = _script,
+            NodeControl = new NodeControlScript(_script),
         };
         NodeConnection[] nodes =
         [

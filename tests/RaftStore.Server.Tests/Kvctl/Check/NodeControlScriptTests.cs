@@ -10,6 +10,8 @@ public sealed class NodeControlScriptTests : IDisposable
 
     private readonly string _path = Path.Combine(Path.GetTempPath(), $"raftstore-script-{Guid.NewGuid():n}");
 
+    public NodeControlScriptTests() => Requires.Unix("its scripts are for bash and awk");
+
     public void Dispose() => File.Delete(_path);
 
     [Fact]
@@ -20,7 +22,7 @@ public sealed class NodeControlScriptTests : IDisposable
             Executable
         );
 
-        Assert.Equal($"{_path} kill n1: awk kill n1", (await NodeControlScript.RunAsync(_path, "kill", Node)).Error);
+        Assert.Equal($"{_path} kill n1: awk kill n1", (await KillAsync()).Error);
     }
 
     [Fact]
@@ -31,7 +33,7 @@ public sealed class NodeControlScriptTests : IDisposable
             UnixFileMode.UserRead | UnixFileMode.UserWrite
         );
 
-        Assert.Null((await NodeControlScript.RunAsync(_path, "kill", Node)).Error);
+        Assert.Null((await KillAsync()).Error);
     }
 
     [Fact]
@@ -39,7 +41,7 @@ public sealed class NodeControlScriptTests : IDisposable
     {
         await WriteAsync("[[ $1 == kill && -n $BASH_VERSION ]] || exit 1\n", Executable);
 
-        Assert.Null((await NodeControlScript.RunAsync(_path, "kill", Node)).Error);
+        Assert.Null((await KillAsync()).Error);
     }
 
     [Fact]
@@ -47,7 +49,7 @@ public sealed class NodeControlScriptTests : IDisposable
     {
         await WriteAsync("#!/nowhere/at/all\n", Executable);
 
-        Assert.StartsWith($"{_path} kill n1: ", (await NodeControlScript.RunAsync(_path, "kill", Node)).Error);
+        Assert.StartsWith($"{_path} kill n1: ", (await KillAsync()).Error);
     }
 
     [Fact]
@@ -55,8 +57,10 @@ public sealed class NodeControlScriptTests : IDisposable
     {
         await WriteAsync("echo \"$RAFTSTORE_NODE_ADDRESS\" >&2; exit 2\n", Executable);
 
-        Assert.Equal(($"{_path} kill n1: 127.0.0.1:7401", true), await NodeControlScript.RunAsync(_path, "kill", Node));
+        Assert.Equal(new($"{_path} kill n1: 127.0.0.1:7401", DidNothing: true), await KillAsync());
     }
+
+    private Task<NodeControlResult> KillAsync() => new NodeControlScript(_path).RunAsync("kill", Node);
 
     private async Task WriteAsync(string text, UnixFileMode mode)
     {

@@ -65,6 +65,7 @@ public sealed class ContextCommandTests : IDisposable
     [Fact]
     public async Task Add_FileIsALink_KeepsTheLink()
     {
+        Requires.Unix("it creates symbolic links");
         using ScriptedServer server = Cluster();
         string real = Path.Combine(_home, "dotfiles.json");
         Directory.CreateDirectory(Path.GetDirectoryName(File)!);
@@ -127,6 +128,7 @@ public sealed class ContextCommandTests : IDisposable
     [Fact]
     public async Task Add_DirectoryCannotBeCreated_SaysWhatToSet()
     {
+        Requires.Linux("it uses /proc");
         Shell.Ran ran = await Shell.RunAsync(
             ["context", "add", "prod", "--endpoints", "127.0.0.1:1"],
             [],

@@ -67,6 +67,7 @@ internal static class Shell
     )
     {
         var output = new MemoryStream();
+        error.NewLine = "\n";
         int code = await CommandRunner.RunAsync(
             args,
             new CommandIo

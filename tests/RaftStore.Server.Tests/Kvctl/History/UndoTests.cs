@@ -205,6 +205,7 @@ public sealed class UndoTests : IAsyncLifetime
         string after
     )
     {
+        Requires.Unix("its editors are for sh");
         await _client.PutAsync("k", before, new PutOptions { Ttl = TimeSpan.FromHours(1) });
         long lease = (await _client.GetAsync("k"))!.Lease;
 
@@ -221,6 +222,7 @@ public sealed class UndoTests : IAsyncLifetime
     [InlineData("[2]", "", 3, "changed while you edited it")]
     public async Task Edit_NotSaved_KeepsTheText(string text, string answer, int code, string said)
     {
+        Requires.Unix("its editor is for sh");
         string gate = Path.GetTempFileName();
         await OkAsync("put k [1]");
 

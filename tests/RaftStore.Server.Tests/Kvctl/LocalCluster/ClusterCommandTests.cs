@@ -26,6 +26,7 @@ public sealed class ClusterCommandTests : IDisposable
     [Fact]
     public async Task Kill_PidBelongsToAnotherProcessNow_LeavesItAlone()
     {
+        Requires.Unix("it runs sleep, and sends signals");
         string pidFile = _cluster.RunFile(1, "pid");
         Assert.True(NodeProcess.TryStart(["sleep", "600"], _cluster.Log(1), pidFile));
         string recorded = await File.ReadAllTextAsync(pidFile);
@@ -54,6 +55,7 @@ public sealed class ClusterCommandTests : IDisposable
     [Fact]
     public async Task Down_PausedNode_EndsWithoutBeingKilled()
     {
+        Requires.Unix("it runs sleep, and sends signals");
         Assert.True(NodeProcess.TryStart(["sleep", "600"], _cluster.Log(2), _cluster.RunFile(2, "pid")));
         Shell.Ran paused = await RunAsync("pause 2");
         await Eventually.HoldsAsync("the process is paused", () => _cluster.Find(2) is { IsPaused: true });
@@ -67,6 +69,7 @@ public sealed class ClusterCommandTests : IDisposable
     [Fact]
     public async Task ResumeAndStop_PausedNode_WakeItAndThenEndIt()
     {
+        Requires.Unix("it runs sleep, and sends signals");
         Assert.True(NodeProcess.TryStart(["sleep", "600"], _cluster.Log(2), _cluster.RunFile(2, "pid")));
         await RunAsync("pause 2");
         await Eventually.HoldsAsync("the process is paused", () => _cluster.Find(2) is { IsPaused: true });
@@ -91,7 +94,10 @@ public sealed class ClusterCommandTests : IDisposable
     [Fact]
     public async Task Logs_LongLog_ShowsTheLast200Lines()
     {
-        await File.WriteAllLinesAsync(_cluster.Log(1), Enumerable.Range(1, 300).Select(line => $"line {line}"));
+        await File.WriteAllTextAsync(
+            _cluster.Log(1),
+            string.Concat(Enumerable.Range(1, 300).Select(line => $"line {line}\n"))
+        );
 
         Assert.Equal(
             string.Concat(Enumerable.Range(101, 200).Select(line => $"line {line}\n")),

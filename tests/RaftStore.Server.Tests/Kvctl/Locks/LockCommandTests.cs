@@ -16,6 +16,8 @@ public sealed class LockCommandTests
         """{"name":"job","token":9,"lease":"5","id":"5","ttl":"10s","revision":10,"deleted":0}"""
     );
 
+    public LockCommandTests() => Requires.Unix("its commands are for sh");
+
     [Theory]
     [InlineData("exit 7", 7)]
     [InlineData("kill -PIPE $$", 141)]
@@ -110,6 +112,7 @@ public sealed class LockCommandTests
     [Fact]
     public async Task Lock_CtrlZ_IsIgnoredByKvctlAndTheCommand()
     {
+        Requires.Linux("it reads /proc");
         using var server = new ScriptedServer(Granted);
 
         // The kernel drops SIGTSTP in an orphaned process group, so sending it would prove nothing. It is signal 20.

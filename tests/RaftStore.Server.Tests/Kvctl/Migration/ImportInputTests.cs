@@ -110,6 +110,7 @@ public sealed class ImportInputTests
     [Fact]
     public async Task SeekableInput_StandardInput_IsCopiedToAFileWithoutAName()
     {
+        Requires.Linux("only there can a file have no name");
         byte[] bytes = new byte[100_000];
         new Random(1).NextBytes(bytes);
 

@@ -322,7 +322,7 @@ public sealed class EtcdSnapshotTests : IDisposable
         Shell.Ran ran = await RunAsync(["restore", Saved, "--data", Data, "--bump-revision", "0", .. options]);
         ran.AssertOk();
         KvView view = BackupFile
-            .Load(new PosixFileSystem(), Directory.GetFiles(Data, "*.snap", SearchOption.AllDirectories).Single())
+            .Load(FileSystems.Default, Directory.GetFiles(Data, "*.snap", SearchOption.AllDirectories).Single())
             .Current;
         Directory.Delete(Data, recursive: true);
         return (ran, view);

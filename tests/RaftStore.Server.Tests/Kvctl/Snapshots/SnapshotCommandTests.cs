@@ -126,6 +126,7 @@ public sealed class SnapshotCommandTests : IDisposable
     [SupportedOSPlatform("linux")]
     public async Task Save_NewFile_OnlyItsOwnerReads()
     {
+        Requires.Unix("it reads file modes");
         using var server = new ScriptedServer(Reply.Binary(Snapshot(), "RaftStore-Revision: 3"));
 
         Assert.Equal(0, (await Shell.RunAsync(server, "snapshot", "save", File)).Code);
@@ -137,6 +138,7 @@ public sealed class SnapshotCommandTests : IDisposable
     [Fact]
     public async Task Save_SymbolicLink_ReplacesItsTarget()
     {
+        Requires.Unix("it creates symbolic links");
         using var server = new ScriptedServer(Reply.Binary(Snapshot(), "RaftStore-Revision: 3"));
         string link = Path.Combine(_directory.FullName, "latest");
         DirectoryInfo kept = _directory.CreateSubdirectory("kept");
@@ -162,6 +164,7 @@ public sealed class SnapshotCommandTests : IDisposable
     [Fact]
     public async Task Save_Device_IsRefusedUnchanged()
     {
+        Requires.Linux("kvctl recognizes a link to a device only there");
         System.IO.File.CreateSymbolicLink(File, "/dev/zero");
         using var server = new ScriptedServer(Reply.Binary(Snapshot(), "RaftStore-Revision: 3"));
 
@@ -181,6 +184,7 @@ public sealed class SnapshotCommandTests : IDisposable
     [InlineData("/proc/self/fd/1", "text", "saved revision 3 to standard output: ")]
     public async Task Save_StandardOutput_GetsOnlyTheSnapshot(string file, string format, string said)
     {
+        Requires.Linux("it uses /proc");
         using var server = new ScriptedServer(Reply.Binary(Snapshot(), "RaftStore-Revision: 3"));
 
         Shell.Ran ran = await Shell.RunAsync(
@@ -284,6 +288,7 @@ public sealed class SnapshotCommandTests : IDisposable
     [Fact]
     public async Task SaveAndRestore_ThroughANamedPipe_CreateACluster()
     {
+        Requires.Linux("kvctl recognizes a named pipe only there");
         await ProgramResult.RunAsync("mkfifo", File);
         using var server = new ScriptedServer(Reply.Binary(Snapshot(), "RaftStore-Revision: 3"));
 

@@ -12,6 +12,7 @@ public sealed class OutputTests
     [InlineData(NoSpace, 4, "kvctl: cannot write the output: No space left on device")]
     public async Task Help_OutputFails_PrintsAtMostOneLine(int error, int code, string said)
     {
+        Requires.Linux("it uses Linux's error numbers");
         StringWriter errors = new();
         CommandIo io = new()
         {

@@ -193,7 +193,7 @@ public sealed class BoundaryTests
             [
                 .. Directory
                     .EnumerateFileSystemEntries(parent.FullName, "*", SearchOption.AllDirectories)
-                    .Select(path => Path.GetRelativePath(parent.FullName, path)),
+                    .Select(path => Path.GetRelativePath(parent.FullName, path).Replace('\\', '/')),
             ];
             const string Own =
                 @"LOCK|identity\.json|wal|snapshots|wal/(checkpoint|durable|hardstate|spare\.tmp|[0-9a-f]{16}\.wal)"

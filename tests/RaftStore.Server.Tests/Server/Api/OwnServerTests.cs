@@ -108,6 +108,7 @@ public sealed class OwnServerTests
     [Fact]
     public async Task Response_UnreadAfterMuchWasSent_IsCutOff()
     {
+        Requires.Linux("it uses Linux's socket options");
         // The test checks the server's own TCP_USER_TIMEOUT, and then shortens it.
         await using TestServer server = TestServer.StartWith(web => TestServer.ChangeListenSocket(web, socket =>
             {

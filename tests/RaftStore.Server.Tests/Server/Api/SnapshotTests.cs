@@ -40,7 +40,7 @@ public sealed class SnapshotTests(OneNode node) : IDisposable, IClassFixture<One
         Assert.Equal(HttpStatusCode.OK, response.StatusCode);
         long revision = long.Parse(response.Header("RaftStore-Revision"));
         await File.WriteAllBytesAsync(_path, bytes);
-        PosixFileSystem files = new();
+        IFileSystem files = FileSystems.Default;
         BackupFile snapshot = BackupFile.Check(files, _path);
         KvView view = BackupFile.Load(files, _path).Current;
         Assert.Equal((revision, revision), (snapshot.Facts.Revision, view.Revision));

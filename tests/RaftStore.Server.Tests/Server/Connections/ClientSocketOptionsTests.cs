@@ -10,6 +10,8 @@ namespace RaftStore.Server.Tests.Connections;
 
 public sealed class ClientSocketOptionsTests
 {
+    public ClientSocketOptionsTests() => Requires.Linux("it uses Linux's socket options");
+
     // Defect, found by the fuzzer of conversations: the request and its connection stayed until the node stopped.
     [Theory]
     [InlineData(false)]

@@ -39,9 +39,7 @@ public sealed class EtcdMaintenanceTests
         Assert.InRange(file.Length, 600_000, 650_000);
         Assert.Equal(
             revision,
-            EtcdSnapshot
-                .Read(new PosixFileSystem(), file.Name, checksOnly: true, skipsHash: false)
-                .Origin!.Facts.Revision
+            EtcdSnapshot.Read(FileSystems.Default, file.Name, checksOnly: true, skipsHash: false).Origin!.Facts.Revision
         );
     }
 

@@ -10,6 +10,7 @@ public sealed class ConversationTests(ITestOutputHelper output)
     [Fact]
     public async Task Node_RandomConversations_IsUnharmed()
     {
+        Requires.Linux("it signals the node, and reads /proc");
         using LoopbackCluster cluster = await LoopbackCluster.StartAsync(1, ConversationFuzzer.ServerFlags);
         ConversationFuzzer fuzzer = new(cluster, seed: 1, waves: 16, output.WriteLine);
 

@@ -15,7 +15,11 @@ public sealed class AuditDestinationTests : IDisposable
 {
     private readonly TempDirectory _directory = new();
 
-    public AuditDestinationTests() => Directory.CreateDirectory(Logs);
+    public AuditDestinationTests()
+    {
+        Requires.Linux("it uses GNU's tools on an open log");
+        Directory.CreateDirectory(Logs);
+    }
 
     private string Logs => _directory.PathOf("logs");
 

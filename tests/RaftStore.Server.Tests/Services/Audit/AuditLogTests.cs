@@ -18,6 +18,8 @@ public sealed class AuditLogTests : IDisposable
 
     private string Path => _directory.PathOf("audit");
 
+    public AuditLogTests() => Requires.Linux("it reads an open log, and uses /dev/full");
+
     public void Dispose() => _directory.Dispose();
 
     [Fact]
