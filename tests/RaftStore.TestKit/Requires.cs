@@ -6,6 +6,10 @@ namespace RaftStore.TestKit;
 /// <summary>Skips the running test, with the reason, if this machine lacks something that the test needs.</summary>
 public static class Requires
 {
+    /// <summary>True under Wine, which cannot create the keys of our certificates.</summary>
+    public static bool IsWine { get; } =
+        OperatingSystem.IsWindows() && Environment.GetEnvironmentVariable("WINEPREFIX") is not null;
+
     /// <summary>Requires Linux.</summary>
     /// <param name="why">What the test uses, as a clause for the skip reason.</param>
     public static void Linux(string why) =>

@@ -67,7 +67,7 @@ public sealed class KvView
 
     /// <summary>
     /// False only if history has certainly dropped no deletion in the range after the revision. It is true for any
-    /// revision before a <see cref="Commands.CompactCommand"/> or a bump. Takes constant time, and checks no permission.
+    /// revision before a <see cref="Commands.CompactCommand"/> or a bump. Checks no permission.
     /// </summary>
     public bool MayHaveDroppedDeletion(KvRange range, long after) =>
         Table<DroppedDeletionView>().MayHaveAny(range, after);

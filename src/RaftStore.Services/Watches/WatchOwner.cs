@@ -37,8 +37,8 @@ internal sealed class WatchOwner(ReplicaHost host, WatchHub hub, FairQueuing fai
     public bool NeedsLeader { get; set; } = true;
 
     /// <summary>
-    /// Whether a watch may begin before the history that the store has dropped by itself. Such a watch ends at its first
-    /// read, unless its keys provably did not change in the dropped part.
+    /// Whether a watch may begin before the history that the store has dropped by itself. Such a watch ends at its
+    /// first read, unless its keys provably did not change in the dropped part.
     /// </summary>
     public bool ResumesUnchangedKeys { get; set; }
 }

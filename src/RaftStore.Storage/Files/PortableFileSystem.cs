@@ -15,8 +15,8 @@ namespace RaftStore.Storage.Files;
 /// never reached the disk.</item>
 /// <item>Files have no <see cref="FileId"/>, so a running node notices a missing file, but not one that was
 /// replaced.</item>
-/// <item>On Windows, a rename may not be atomic, and it fails if its target stays open. Files inherit the permissions of
-/// their directory.</item>
+/// <item>On Windows, a rename may not be atomic, and it fails if its target stays open. Files inherit the permissions
+/// of their directory.</item>
 /// <item><see cref="TryLock"/> has no effect on Unix if <c>DOTNET_SYSTEM_IO_DISABLEFILELOCKING</c> is set.</item>
 /// </list> </remarks>
 public sealed class PortableFileSystem : IFileSystem

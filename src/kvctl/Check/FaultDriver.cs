@@ -7,7 +7,7 @@ namespace RaftStore.Kvctl.Check;
 /// <summary>Injects and heals faults, one at a time. Not thread-safe.</summary>
 /// <remarks>
 /// Each round pauses, picks a kind of fault and the nodes to hit (the victims), injects the fault, waits, and heals it.
-/// Kills and pauses go through <see cref="INodeControl"/>, and network and disk faults through the nodes' fault API. Each
+/// Kills and pauses use <see cref="INodeControl"/>, and network and disk faults use the nodes' fault API. Each
 /// injection pushes its remedy onto a stack, which healing empties. A failure to inject or to heal is reported and the
 /// run goes on, unless the very first kill or pause fails.
 /// </remarks>

@@ -31,7 +31,7 @@ internal static class ClusterCommand
     private const string Help =
         "Runs a cluster on this machine, for trying things out. It only ever stops processes that it started.\n\n"
         + "DATA_DIR (.cluster) holds data and logs. Node I serves clients on BASE_PORT+I and peers on BASE_PORT+100+I; the default is 7400. RAFTSTORE "
-        + "names the server program; the default is the one that came with kvctl, else the one on the PATH. The global options do not apply: with authentication "
+        + "names the server program; the default came with kvctl, or is on the PATH. The global options do not apply: with authentication "
         + "on, use kvctl login or KVCTL_TOKEN.\n\nExit codes: 0 ok, 1 failed, 2 wrong usage. If a node runs, status, partition, isolate and heal use "
         + "kvctl's codes.";
 

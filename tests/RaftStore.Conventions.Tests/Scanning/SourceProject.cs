@@ -21,9 +21,12 @@ internal sealed class SourceProject(string name, string xml)
 
     public string RootNamespace => Property("RootNamespace") ?? name;
 
-    /// <summary>The names of the projects that it refers to directly.</summary>
+    /// <summary>The names of the projects that it refers to directly, or through a file that it imports.</summary>
     public IEnumerable<string> References =>
         _file
+            .Descendants("Import")
+            .Select(import => XDocument.Parse(Repository.Read($"src/{name}/{(string)import.Attribute("Project")!}")))
+            .Append(_file)
             .Descendants("ProjectReference")
             .Select(reference =>
                 Path.GetFileNameWithoutExtension(((string)reference.Attribute("Include")!).Replace('\\', '/'))

@@ -161,9 +161,9 @@ public sealed class PackageTests
         {
             await Programs.RunAsync([.. kvctl, "cluster", "up"]);
 
-            string report = await Programs.RunAsync([.. kvctl, "check", "--chaos", "kill", "--duration", "15s"]);
+            await Programs.RunAsync([.. kvctl, "check", "--chaos", "kill", "--duration", "15s"]);
 
-            Assert.Matches(@"kill n\d", report);
+            Assert.Matches(@"kill n\d", File.ReadAllText(workspace.PathOf("check-report.html")));
         }
         finally
         {

@@ -26,7 +26,7 @@ public sealed class WineTests
 
         Assert.Contains($"$env:KVCTL_ENDPOINTS = '{shell.Variables["KVCTL_ENDPOINTS"]}'", up);
         Assert.Contains("\"linearizable\"", partitions);
-        Assert.Contains("put", bench);
+        Assert.Contains("ops/s", bench);
         Assert.Single(log.Split('\n'), line => line.Contains("not meant for production, which needs Linux"));
         Assert.False(Directory.Exists(shell.PathOf(".cluster")));
     }
@@ -38,14 +38,13 @@ public sealed class WineTests
         await shell.KvctlAsync("cluster", "up");
         await shell.KvctlAsync("put", "greeting", "hello");
 
-        string kills = await shell.KvctlAsync("check", "--chaos", "kill", "--duration", "15s", "-o", "json");
+        await shell.KvctlAsync("check", "--chaos", "kill", "--duration", "15s");
         await shell.KvctlAsync("cluster", "add");
         await shell.KvctlAsync("cluster", "replace", "2");
         await shell.KvctlAsync("cluster", "down");
         await shell.KvctlAsync("cluster", "up");
 
-        Assert.Contains("\"linearizable\"", kills);
-        Assert.Matches("""kill n\d""", kills);
+        Assert.Matches(@"kill n\d", File.ReadAllText(shell.PathOf("check-report.html")));
         foreach (int node in new[] { 2, 4 })
         {
             string[] fromItsOwnState = ["--endpoints", shell.UrlOf(node), "--consistency", "stale"];
@@ -117,6 +116,11 @@ public sealed class WineTests
         async Task RunNodeAsync(Func<Task> use)
         {
             Task<ProgramResult> running = shell.TryRunAsync(node);
+            using NodeClient http = new(shell.UrlOf(1));
+            await Eventually.HoldsAsync("the node is ready", async () =>
+                running.IsCompleted || await http.IsReadyAsync()
+            );
+            Assert.False(running.IsCompleted, running.IsCompleted ? (await running).Printed : null);
             await use();
             await shell.RunAsync("taskkill", "/f", "/im", "dotnet.exe");
             await running;

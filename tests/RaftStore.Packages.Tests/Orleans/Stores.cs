@@ -29,8 +29,7 @@ public sealed class Stores : IAsyncLifetime
             new()
             {
                 NodeCount = 1,
-                // Wine has no keys on elliptic curves, and a failure here would fail all tests of this assembly.
-                UseTls = Environment.GetEnvironmentVariable("WINEPREFIX") is null,
+                UseTls = !Requires.IsWine,
                 UseAuthentication = true,
             }
         );

@@ -8,6 +8,7 @@ public sealed class LauncherTests
     [InlineData(true)]
     public async Task Server_KilledStoppedAndRefused_EndsWithTheProgramsExitCodes(bool isInProcess)
     {
+        Requires.Unix("it sends signals");
         ILauncher launcher = isInProcess ? new InProcessLauncher() : new ProcessLauncher();
         using LoopbackCluster cluster = await LoopbackCluster.StartAsync(launcher, 1);
         TestNode node = cluster.Nodes[0];

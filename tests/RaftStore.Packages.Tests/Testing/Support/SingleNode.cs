@@ -21,7 +21,7 @@ public sealed class SingleNode : IAsyncLifetime
             new()
             {
                 NodeCount = 1,
-                UseTls = true,
+                UseTls = !Requires.IsWine,
                 UseAuthentication = true,
             }
         );

@@ -104,6 +104,7 @@ public sealed class LeaderTrackingTests
     [Fact]
     public async Task Put_LeaderDown_TriesTheNextNode()
     {
+        Requires.Unix("its closed listener may still accept a connection");
         using var one = new ScriptedServer(
             Reply.Json(200, Written, "RaftStore-Node: n1", "RaftStore-Leader: n2", "RaftStore-Term: 4")
         );

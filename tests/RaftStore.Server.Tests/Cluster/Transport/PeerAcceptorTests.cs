@@ -114,6 +114,7 @@ public sealed class PeerAcceptorTests
     [InlineData("sender", HandshakeRefusal.Sender)]
     public void Port_WrongHello_IsRefusedWithReason(string misfit, HandshakeRefusal refusal)
     {
+        Requires.Unix("a reset discards the unread response there");
         using PeerNodeHarness node = Start();
         HandshakeRequest fitting = node.HelloFrom(2, PeerChannel.Control);
         HandshakeRequest hello = misfit switch

@@ -65,6 +65,7 @@ public sealed class ProbeClientTests
     [Fact]
     public async Task Probe_NoNodeListening_SaysWhy()
     {
+        Requires.Unix("a reset discards the unread response there");
         using TcpListener web = Ports.Listen();
         Task responding = Task.Run(async () =>
         {

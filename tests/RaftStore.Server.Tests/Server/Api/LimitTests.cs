@@ -21,6 +21,7 @@ public sealed class LimitTests(OneNode node) : IClassFixture<OneNode>
     [Fact]
     public async Task Body_ChunkedTooLongAndSentAnyway_Is413()
     {
+        Requires.Unix("a reset discards the unread response there");
         RawResponse response = await SendHugeAsync("Transfer-Encoding: chunked\r\n", chunked: true);
 
         ProblemAssert.Is(ProblemType.ValueTooLarge, response, isWrite: true);
