@@ -235,6 +235,7 @@ internal static class CoveragePoints
         "watch ended as compacted",
         "watch ended by a revoked permission",
         "watch refused for lack of memory",
+        "watch skipped dropped history",
         "well-behaved client served beside hostile ones",
     ];
 

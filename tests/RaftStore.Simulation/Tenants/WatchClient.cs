@@ -153,6 +153,7 @@ internal sealed class WatchClient(ClientContext context, ServiceClient client, s
         else if (response.Created)
         {
             watch!.IsCreated = true;
+            watch.IsBeforeHistory = watch.Revision + 1 < host.Replica?.View?.FirstChange;
         }
         else if (response.Events is { } events)
         {
@@ -231,6 +232,8 @@ internal sealed class WatchClient(ClientContext context, ServiceClient client, s
                 + $"[{Describe(events.Select(one => (one.Kv!.Key, one.Kv.ModRevision)))}], but the changes are "
                 + $"[{Describe(expected.Select(one => (one.Item.Key, one.Item.ModRevision)))}]"
         );
+        context.World.Coverage.Hit("watch skipped dropped history", watch.IsBeforeHistory ? 1 : 0);
+        watch.IsBeforeHistory = false;
         watch.Revision = upTo;
     }
 
@@ -246,5 +249,8 @@ internal sealed class WatchClient(ClientContext context, ServiceClient client, s
 
         /// <summary>True once the current stream has confirmed the watch.</summary>
         public bool IsCreated { get; set; }
+
+        /// <summary>True from a start before the node's history, until the watch has advanced.</summary>
+        public bool IsBeforeHistory { get; set; }
     }
 }
