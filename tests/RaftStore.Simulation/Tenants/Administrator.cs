@@ -65,8 +65,22 @@ internal sealed class Administrator(ClientContext context)
         await RetryAsync((accounts, call) => accounts.SwitchAsync(call, isOn: true));
     }
 
+    /// <summary>Compacts now and then. Otherwise most runs let the store drop its old history by itself.</summary>
     public async Task CompactAsync()
     {
+        if (context.Profile.CompactEveryMs == 0 && !_random.OneIn(3))
+        {
+            KvSettingChange[] changes =
+            [
+                new(KvSetting.Find("historyAge")!, 2 * ClientContext.MaxLatencyMs),
+                new(KvSetting.Find("historyRevisionsMin")!, 0),
+            ];
+            await Root.WriteAsync(
+                (host, call) => host.Store.WriteAsync(call, new SettingsCommand(changes)),
+                RequiredPermission.Settings
+            );
+        }
+
         while (context.Profile.CompactEveryMs > 0 && !context.IsEnding)
         {
             await context.DelayAsync(_random.Between(1, 2 * context.Profile.CompactEveryMs));

@@ -68,7 +68,12 @@ internal sealed class ServiceWorkload
 
         _context.Start(new WatchClient(_context, _modest, ["key", "key3", "own/"], isPrompt: true).RunAsync);
         _context.Start(
-            new WatchClient(_context, _administrator.Root, ["key", _tenants[0].Prefix], isPrompt: false).RunAsync
+            new WatchClient(
+                _context,
+                _administrator.Root,
+                ["key", "quiet/", _tenants[0].Prefix],
+                isPrompt: false
+            ).RunAsync
         );
         _context.Start(new HistoryClient(_context, _modest).RunAsync);
         _context.Start(_administrator.CompactAsync);

@@ -38,8 +38,7 @@ internal sealed class WatchClient(ClientContext context, ServiceClient client, s
         _watches =
         [
             .. prefixes.Select(
-                (prefix, place) =>
-                    new Watch(DrawRequest(prefix, id: place + 1)) { Revision = context.Reference.View.Revision }
+                (prefix, place) => new Watch(DrawRequest(prefix, id: place + 1), context.Reference.View.Revision)
             ),
         ];
         while (!IsFinished)
@@ -93,6 +92,12 @@ internal sealed class WatchClient(ClientContext context, ServiceClient client, s
     {
         foreach (Watch watch in _watches)
         {
+            // A client that asks for no progress notifications resumes from its last event.
+            if (!context.IsEnding && _random.OneIn(2))
+            {
+                watch.Revision = watch.LastEvent;
+            }
+
             watch.IsCreated = false;
             connection.Send(
                 new WatchRequest { CreateRequest = watch.Request with { StartRevision = watch.Revision + 1 } }
@@ -158,6 +163,7 @@ internal sealed class WatchClient(ClientContext context, ServiceClient client, s
         else if (response.Events is { } events)
         {
             Advance(watch!, events[^1].Kv!.ModRevision, events, host);
+            watch!.LastEvent = watch.Revision;
             context.World.Coverage.Hit(
                 "watch continued on another node",
                 _host is not null && _host.Machine != host.Machine ? 1 : 0
@@ -194,6 +200,7 @@ internal sealed class WatchClient(ClientContext context, ServiceClient client, s
             );
             context.World.Coverage.Hit("watch ended as compacted");
             watch.Revision = resumeAt - 1;
+            watch.LastEvent = watch.Revision;
         }
     }
 
@@ -240,12 +247,15 @@ internal sealed class WatchClient(ClientContext context, ServiceClient client, s
     private void ExpectProgress(bool holds, string failure) =>
         SimAssert.That(holds || !isPrompt || !context.IsCalm, $"a well-behaved watcher {failure}");
 
-    private sealed class Watch(WatchCreateRequest request)
+    private sealed class Watch(WatchCreateRequest request, long start)
     {
         public WatchCreateRequest Request => request;
 
         /// <summary>All changes up to this revision were delivered, or reported as compacted.</summary>
-        public long Revision { get; set; }
+        public long Revision { get; set; } = start;
+
+        /// <summary>The revision of the last event or compaction that the watch has reported.</summary>
+        public long LastEvent { get; set; } = start;
 
         /// <summary>True once the current stream has confirmed the watch.</summary>
         public bool IsCreated { get; set; }
