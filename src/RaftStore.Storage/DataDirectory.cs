@@ -69,7 +69,8 @@ public sealed class DataDirectory : IDisposable
     /// <summary>The folder that keeps the old data of a member that was removed and has joined again.</summary>
     public const string SetAsideName = DirectoryReplacement.ArchivePrefix + "rejoin";
 
-    private const string LockName = "LOCK";
+    /// <summary>The file whose lock a running node holds.</summary>
+    public const string LockName = "LOCK";
     private const string InstanceName = "instance";
     private const string ErasingName = "erasing";
     private const string WalName = "wal";

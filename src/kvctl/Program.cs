@@ -7,4 +7,10 @@ if (OperatingSystem.IsWindows() && !Console.IsOutputRedirected)
     Console.OutputEncoding = new UTF8Encoding(false);
 }
 
+if (OperatingSystem.IsWindows() && Console.IsErrorRedirected)
+{
+    // Otherwise a log of both outputs would have two encodings.
+    Console.SetError(new StreamWriter(Console.OpenStandardError(), new UTF8Encoding(false)) { AutoFlush = true });
+}
+
 return await CommandRunner.RunAsync(args, CommandIo.OfProcess());

@@ -106,7 +106,7 @@ internal static class CheckCommand
             {
                 checkOptions = checkOptions with
                 {
-                    NodeControl = ChooseNodeControl(script.GetValue(session), session, kvctl),
+                    NodeControl = ChooseNodeControl(script.GetValue(session), checkOptions, session, kvctl),
                 };
             }
 
@@ -254,8 +254,18 @@ internal static class CheckCommand
         return faults;
     }
 
-    private static INodeControl ChooseNodeControl(string? script, Session session, KvctlRunner kvctl)
+    private static INodeControl ChooseNodeControl(
+        string? script,
+        CheckRunOptions options,
+        Session session,
+        KvctlRunner kvctl
+    )
     {
+        if (script is null && OperatingSystem.IsWindows() && options.Faults.Contains(FaultKind.Pause))
+        {
+            throw new UsageException("Windows has no signal that pauses a node. Use --chaos kill or --chaos partition");
+        }
+
         if (script is null)
         {
             return new LocalNodeControl(kvctl, session.Io);

@@ -2,6 +2,8 @@ using System.Net.Security;
 using System.Text.RegularExpressions;
 using RaftStore.Kvctl.Chaos;
 using RaftStore.Kvctl.Sessions;
+using RaftStore.Storage;
+using RaftStore.Storage.Files;
 
 namespace RaftStore.Kvctl.LocalCluster;
 
@@ -84,6 +86,19 @@ internal sealed partial class ClusterDirectory(string root)
     public string PeerAddress(int node) => $"127.0.0.1:{PeerPort(node)}";
 
     public bool IsReadReplica(int node) => File.Exists(RunFile(node, "replica"));
+
+    /// <summary>True while a process holds the lock of the node's data directory.</summary>
+    public bool IsLocked(int node)
+    {
+        string path = Path.Combine(Data(node), DataDirectory.LockName);
+        if (!File.Exists(path))
+        {
+            return false;
+        }
+
+        using IDisposable? taken = FileSystems.Default.TryLock(path);
+        return taken is null;
+    }
 
     /// <summary>Returns the node's process; null if it is stopped.</summary>
     public NodeProcess? Find(int node) => NodeProcess.Find(RunFile(node, "pid"));

@@ -34,6 +34,13 @@ internal sealed class NodeSupervisor(ClusterContext context)
     {
         // This throws if the server program is missing.
         FindServer();
+        if (OperatingSystem.IsWindows() && Environment.ExpandEnvironmentVariables(_cluster.Root) != _cluster.Root)
+        {
+            throw ClusterException.Usage(
+                $"cmd.exe would expand the variable in {_cluster.Root}: set DATA_DIR to a path without %."
+            );
+        }
+
         foreach (
             int port in nodes
                 .Where(node => _cluster.Find(node) is null)
@@ -124,6 +131,11 @@ internal sealed class NodeSupervisor(ClusterContext context)
                 await Task.Delay(PollInterval, CancellationToken.None);
             }
 
+            if (OperatingSystem.IsWindows())
+            {
+                await WaitUntilUnlockedAsync(node);
+            }
+
             ClusterDirectory.Delete(_cluster.RunFile(node, "pid"));
         }
     }
@@ -189,6 +201,26 @@ internal sealed class NodeSupervisor(ClusterContext context)
         }
     }
 
+    /// <summary>
+    /// On Windows, the pid file names the shell that started a node. The node ends a moment later, and only then can
+    /// its files be deleted.
+    /// </summary>
+    private async Task WaitUntilUnlockedAsync(int node)
+    {
+        var waited = Stopwatch.StartNew();
+        while (_cluster.IsLocked(node))
+        {
+            if (waited.Elapsed >= KillTimeout)
+            {
+                throw new ClusterException(
+                    $"n{node} still runs, although its cmd.exe has ended. End the process that listens on port {_cluster.ClientPort(node)}."
+                );
+            }
+
+            await Task.Delay(PollInterval, CancellationToken.None);
+        }
+    }
+
     /// <summary>Returns the command that runs the server as a stopped node.</summary>
     private string[] PrepareServer(int node)
     {
@@ -208,7 +240,19 @@ internal sealed class NodeSupervisor(ClusterContext context)
             server = Path.Combine(copy.FullName, Path.GetFileName(server));
         }
 
-        return server.EndsWith(".dll") ? ["dotnet", server] : [server];
+        return server.EndsWith(".dll") ? [FindDotnet(), server] : [server];
+    }
+
+    /// <summary>
+    /// The <c>dotnet</c> that runs kvctl, which need not be on the PATH. Given only a name, cmd.exe would also look in
+    /// the current directory, where anybody may have put a file.
+    /// </summary>
+    private static string FindDotnet()
+    {
+        // The runtime is in shared/Microsoft.NETCore.App/VERSION, unless kvctl is self-contained.
+        string name = OperatingSystem.IsWindows() ? "dotnet.exe" : "dotnet";
+        DirectoryInfo? shared = new DirectoryInfo(RuntimeEnvironment.GetRuntimeDirectory()).Parent?.Parent;
+        return shared is { Name: "shared", Parent: { } root } ? Path.Combine(root.FullName, name) : name;
     }
 
     /// <summary>Returns the server's full path. A native kvctl has it in its own directory.</summary>

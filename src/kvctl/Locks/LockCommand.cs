@@ -270,6 +270,13 @@ internal static class LockCommand
         catch (Win32Exception exception)
         {
             session.Note($"'{file}' cannot be run: {Marshal.GetPInvokeErrorMessage(exception.NativeErrorCode)}");
+            if (OperatingSystem.IsWindows())
+            {
+                session.Note(
+                    "for a built-in command or a script, name its shell, as in cmd /c dir or pwsh -File job.ps1"
+                );
+            }
+
             return NoSuchProgram;
         }
         catch (AggregateException)

@@ -25,5 +25,17 @@ internal static class ShellSyntax
     public static string WithVariable(string name, string value, string command) =>
         OperatingSystem.IsWindows() ? $"{Export(name, value)}; {command}" : $"{name}={Word(value)} {command}";
 
-    private static string Quote(string text) => $"'{text.Replace("'", OperatingSystem.IsWindows() ? "''" : @"'\''")}'";
+    /// <summary>PowerShell also takes the typographic single quotes for quotes. Doubling escapes each.</summary>
+    internal static string QuoteForPowerShell(string text)
+    {
+        foreach (string quote in new[] { "'", "\u2018", "\u2019", "\u201A", "\u201B" })
+        {
+            text = text.Replace(quote, quote + quote, StringComparison.Ordinal);
+        }
+
+        return $"'{text}'";
+    }
+
+    private static string Quote(string text) =>
+        OperatingSystem.IsWindows() ? QuoteForPowerShell(text) : $"'{text.Replace("'", @"'\''")}'";
 }

@@ -193,7 +193,7 @@ public sealed class PackageTests
         }
     }
 
-    /// <summary>The configuration is that of docs/dotnet.md, with the test's folders in place of its sources.</summary>
+    /// <summary>The guide's configuration, with the test's folders in place of its sources.</summary>
     [Fact]
     public async Task SourceMapping_AStrangerHasTheSameNameAndVersion_TakesTheTeamsPackage()
     {
@@ -201,7 +201,7 @@ public sealed class PackageTests
         workspace.Write("Stranger/RaftStore.Client.csproj", ProjectWith(""));
         await workspace.DotnetAsync("pack", "Stranger", $"-p:Version={Workspace.Version}", "--output", "public");
         workspace.Write("App/App.csproj", ProjectWith(Workspace.Reference("RaftStore.Client")));
-        string guide = Regex.Match(Repository.Read("docs/dotnet.md"), "(?s)<configuration>.*</configuration>").Value;
+        string guide = Repository.Read("deploy/nuget.config");
         workspace.Write(
             "nuget.config",
             Regex.Replace(guide, """(?<=key="(nuget.org|raftstore)" value=")[^"]*""", source =>

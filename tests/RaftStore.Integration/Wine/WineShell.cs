@@ -15,6 +15,7 @@ internal sealed class WineShell : IAsyncDisposable
         Variables["BASE_PORT"] = $"{BasePort}";
         Variables["KVCTL_ENDPOINTS"] = string.Join(',', Enumerable.Range(1, 3).Select(UrlOf));
         Variables["KVCTL_TIMEOUT"] = "60s";
+        Variables["LC_ALL"] = "C.UTF-8";
         Variables["WINEPATH"] = $"{WindowsPath(PathOf("tools"))};{Environment.GetEnvironmentVariable("WINEPATH")}";
     }
 

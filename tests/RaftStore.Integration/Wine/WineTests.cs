@@ -13,6 +13,7 @@ public sealed class WineTests
     public async Task Readme_WithTheTool_Works()
     {
         await using WineShell shell = await WineShell.InstallAsync();
+        shell.Write("dotnet.cmd", "@echo A program in the current directory must not run.");
 
         string up = await shell.KvctlAsync("cluster", "up");
         await shell.KvctlAsync("put", "greeting", "hello");
@@ -49,6 +50,32 @@ public sealed class WineTests
         {
             string[] fromItsOwnState = ["--endpoints", shell.UrlOf(node), "--consistency", "stale"];
             Assert.Equal("hello", await shell.KvctlAsync(["get", "greeting", .. fromItsOwnState]));
+        }
+    }
+
+    [Fact]
+    public async Task Commands_ThatCannotWorkThere_SayWhy()
+    {
+        await using WineShell shell = await WineShell.InstallAsync();
+        await shell.KvctlAsync("cluster", "up");
+
+        await AssertFailsAsync("Windows has no signal", "check", "--chaos", "pause");
+        await AssertFailsAsync("no such key: clé", "get", "clé");
+        await shell.RunAsync(
+            "taskkill",
+            "/f",
+            "/pid",
+            File.ReadAllText(shell.PathOf(".cluster/run/n3.pid")).Split(' ')[0]
+        );
+        await AssertFailsAsync("n3 still runs", "cluster", "wipe");
+        shell.Variables["DATA_DIR"] = "a%OS%b";
+        await AssertFailsAsync("a path without %", "cluster", "up");
+
+        async Task AssertFailsAsync(string reason, params string[] arguments)
+        {
+            ProgramResult result = await shell.TryRunAsync(["kvctl", .. arguments]);
+            Assert.NotEqual(0, result.Code);
+            Assert.Contains(reason, result.Errors);
         }
     }
 
