@@ -4,11 +4,14 @@
 # A suite that fails does not stop the others, and a table of results comes last.
 #
 #   scripts/integration.sh [SUITE...]
-#   scripts/integration.sh --release
+#   scripts/integration.sh --release [--soak] [--resume]
 #
 # --release checks a release, and publishes nothing. It builds every artifact,
-# and runs every suite on the programs from the Debian package. A skipped suite
-# counts as failed. It needs root, Debian 12, and several hours on two cores.
+# and runs the default suites on the programs from the Debian package. A skipped
+# suite counts as failed. It needs root and Debian 12.
+#
+#   --soak     adds the suites that run only if named, which take three hours
+#   --resume   leaves out the suites that the last check passed on this commit
 #
 # After a change, run the suites of its folder (src/RaftStore.NAME is NAME):
 #
@@ -38,8 +41,8 @@
 #   Simulator     SEEDS=N (2000) runs, which must reach every coverage point
 #   Mutants       every known bug must be noticed (scripts/mutants.sh)
 #   Release       scripts/package.sh builds a release into dist/
-#   Install       follows docs/install.md with the package in dist/, on three
-#                 Debian systems with systemd; needs root
+#   Install       follows docs/install-on-debian.md with the package in dist/, on
+#                 three Debian systems with systemd; needs root
 #   Native        the tests of whole clusters, on the native build
 #   Extended      the extended tests (tests/README.md), on the native build
 #   Backups       backups to MinIO, SeaweedFS, Garage and rclone, from
@@ -56,7 +59,7 @@
 #   Dashboard     the dashboard in Chromium; SCREENSHOTS=DIR saves its pages
 #   Differential  random calls to etcd and to RaftStore must get equal responses;
 #                 SEED=N and SEQUENCES=N choose them. Follows docs/from-etcd.md
-#                 and docs/cells.md
+#                 and docs/size-and-share-a-cluster.md
 #   Failover      leaders die or freeze, proxies restart, and links are reset
 #                 under CPU overload; OVERLOAD_SECONDS=N says for how long (60)
 #   Fleet         a node restarts under AGENTS=N (600) clients with mutual TLS,
@@ -398,33 +401,53 @@ add_row() { printf '%-13s %7s %7s %8s %8s  %s\n' "$@" >>"$results/table.txt"; }
 
 names=$(awk 'NF { printf " %s", $1 }' <<<"$SUITES")
 answer_help "$@"
-is_release=false
-if [[ $* == --release ]]; then
-  ((EUID == 0)) || die "$USAGE" "Checking a release needs root, for systemd, cgroups and network namespaces."
+is_release=false resumes=false kinds=default
+if [[ ${1:-} == --release ]]; then
   is_release=true
-  # shellcheck disable=SC2086 # One argument for each suite.
-  set -- $names
+  for option in "${@:2}"; do
+    case $option in
+      --soak) kinds='default|named' ;;
+      --resume) resumes=true ;;
+      *) die "$USAGE" "--release takes only --soak and --resume, not '$option'." ;;
+    esac
+  done
+  ((EUID == 0)) || die "$USAGE" "Checking a release needs root, for systemd, cgroups and network namespaces."
+  set --
 fi
 for suite; do
   [[ "$names " == *" $suite "* ]] || die "$USAGE" "There is no suite '$suite'. There are:$names."
 done
 suites=("$@")
-(($# > 0)) || mapfile -t suites < <(awk '$2 == "default" { print $1 }' <<<"$SUITES")
+(($# > 0)) || mapfile -t suites < <(awk -v kinds="$kinds" '$2 ~ kinds { print $1 }' <<<"$SUITES")
 
 require_dotnet
 cd "$REPO"
-rm -rf "$results"
-mkdir -p "$results"
-touch "$results/started"
+if $resumes; then
+  [[ -z $(git status --porcelain) && $(cat "$results/release" 2>/dev/null) == "$(git rev-parse HEAD)" ]] ||
+    die "$USAGE" "The last run did not check a release of exactly these sources. Leave out --resume."
+
+  # The heading and the rows of the suites that passed stay.
+  sed -i -n '1p; / passed$/p' "$results/table.txt"
+else
+  rm -rf "$results"
+  mkdir -p "$results"
+  touch "$results/started"
+  add_row suite passed failed skipped min:s result
+  if $is_release && [[ -z $(git status --porcelain) ]]; then git rev-parse HEAD >"$results/release"; fi
+fi
 
 say "Building …"
 project=tests/RaftStore.Integration
 [[ ! ${suites[*]} =~ Processes|Native|Extended|Wine ]] || project=RaftStore.sln
 with_build_lock dotnet_build "$project" -c Release >&2
 
-add_row suite passed failed skipped min:s result
 for suite in "${suites[@]}"; do
-  run_suite "$suite"
+  if $resumes && grep -q "^$suite " "$results/table.txt"; then
+    say "$suite has passed already."
+  else
+    rm -f "$results/$suite.trx"
+    run_suite "$suite"
+  fi
   if $is_release && [[ $suite == Release ]]; then
     [[ -f dist/SHA256SUMS ]] || break
     use_packaged_programs

@@ -26,7 +26,7 @@ jobs:
       - name: Check the format, build with warnings as errors, and run the quick tier
         run: .ci/run
 
-  # These systems are only for development. docs/platforms.md says what has been tested on them.
+  # These systems are only for development. docs/develop-on-windows-or-macos.md says what has been tested on them.
   laptop:
     strategy:
       fail-fast: false

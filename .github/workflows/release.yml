@@ -92,4 +92,4 @@ jobs:
           docker buildx create --use
           docker buildx build --file Containerfile --platform linux/amd64,linux/arm64 --push --tag "ghcr.io/${GITHUB_REPOSITORY,,}:${GITHUB_REF_NAME#v}" .
       - name: Create a draft release
-        run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes "See CHANGELOG.md and docs/install.md." dist/*.* dist/nuget/* dist/SHA256SUMS
+        run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes "See CHANGELOG.md and docs/install-on-debian.md." dist/*.* dist/nuget/* dist/SHA256SUMS

@@ -17,7 +17,7 @@ tests:
           - exp_labels: { job: a, severity: critical }
             exp_annotations:
               summary: No member of a has a leader. Writes and linearizable reads fail.
-              runbook_url: docs/runbooks.md#raftstorequorumlost
+              runbook_url: docs/troubleshooting.md#raftstorequorumlost
 
   - name: RaftStoreClusterDown
     interval: 1m
@@ -33,7 +33,7 @@ tests:
           - exp_labels: { job: a, severity: critical }
             exp_annotations:
               summary: No member of a can be scraped.
-              runbook_url: docs/runbooks.md#raftstoreclusterdown
+              runbook_url: docs/troubleshooting.md#raftstoreclusterdown
 
   - name: RaftStoreMembersDown
     interval: 1m
@@ -50,7 +50,7 @@ tests:
           - exp_labels: { job: a, severity: warning }
             exp_annotations:
               summary: Some members of a are down or cannot be scraped.
-              runbook_url: docs/runbooks.md#raftstoremembersdown
+              runbook_url: docs/troubleshooting.md#raftstoremembersdown
 
   - name: RaftStoreNodeOutOfService
     interval: 1m
@@ -66,7 +66,7 @@ tests:
           - exp_labels: { job: a, instance: n1, check: cluster_id, impact: out-of-service, severity: critical }
             exp_annotations:
               summary: n1 is out of service, because its check cluster_id fails.
-              runbook_url: docs/runbooks.md#raftstorenodeoutofservice
+              runbook_url: docs/troubleshooting.md#raftstorenodeoutofservice
 
   - name: RaftStoreNodeDegraded
     interval: 1m
@@ -82,7 +82,7 @@ tests:
           - exp_labels: { job: a, instance: n1, check: disk_space, impact: degraded, severity: critical }
             exp_annotations:
               summary: n1 is degraded, because its check disk_space fails.
-              runbook_url: docs/runbooks.md#raftstorenodedegraded
+              runbook_url: docs/troubleshooting.md#raftstorenodedegraded
 
   - name: RaftStoreNodeWarning
     interval: 1m
@@ -98,7 +98,7 @@ tests:
           - exp_labels: { job: a, instance: n1, check: backups, impact: warning, severity: warning }
             exp_annotations:
               summary: n1 needs attention, because its check backups fails.
-              runbook_url: docs/runbooks.md#raftstorenodewarning
+              runbook_url: docs/troubleshooting.md#raftstorenodewarning
 
   - name: RaftStoreFrequentLeaderChanges
     interval: 1m
@@ -113,7 +113,7 @@ tests:
           - exp_labels: { job: a, severity: warning }
             exp_annotations:
               summary: The leader of a changed more than 6 times in 15 minutes.
-              runbook_url: docs/runbooks.md#raftstorefrequentleaderchanges
+              runbook_url: docs/troubleshooting.md#raftstorefrequentleaderchanges
 
   - name: RaftStoreMixedVersions
     interval: 1m
@@ -130,7 +130,7 @@ tests:
           - exp_labels: { job: a, severity: warning }
             exp_annotations:
               summary: The members of a have run different versions for 6 hours.
-              runbook_url: docs/runbooks.md#raftstoremixedversions
+              runbook_url: docs/troubleshooting.md#raftstoremixedversions
 
   - name: RaftStoreRequestsFailing
     interval: 1m
@@ -149,11 +149,11 @@ tests:
           - exp_labels: { job: a, instance: n1, severity: warning }
             exp_annotations:
               summary: More than 5% of the requests to n1 fail.
-              runbook_url: docs/runbooks.md#raftstorerequestsfailing
+              runbook_url: docs/troubleshooting.md#raftstorerequestsfailing
           - exp_labels: { job: a, instance: n3, severity: warning }
             exp_annotations:
               summary: More than 5% of the requests to n3 fail.
-              runbook_url: docs/runbooks.md#raftstorerequestsfailing
+              runbook_url: docs/troubleshooting.md#raftstorerequestsfailing
 
   - name: RaftStoreRequestsSlow
     interval: 1m
@@ -175,11 +175,11 @@ tests:
           - exp_labels: { job: a, instance: n1, severity: warning }
             exp_annotations:
               summary: More than 1% of the reads and writes on n1 take over 500 ms.
-              runbook_url: docs/runbooks.md#raftstorerequestsslow
+              runbook_url: docs/troubleshooting.md#raftstorerequestsslow
           - exp_labels: { job: a, instance: n3, severity: warning }
             exp_annotations:
               summary: More than 1% of the reads and writes on n3 take over 500 ms.
-              runbook_url: docs/runbooks.md#raftstorerequestsslow
+              runbook_url: docs/troubleshooting.md#raftstorerequestsslow
 
   - name: RaftStoreDiskSlow
     interval: 1m
@@ -198,7 +198,7 @@ tests:
           - exp_labels: { job: a, instance: n1, severity: warning }
             exp_annotations:
               summary: More than 1% of the log syncs on n1 take over 250 ms.
-              runbook_url: docs/runbooks.md#raftstorediskslow
+              runbook_url: docs/troubleshooting.md#raftstorediskslow
 
   - name: RaftStorePeerSlow
     interval: 1m
@@ -217,7 +217,7 @@ tests:
           - exp_labels: { job: a, instance: n1, peer: n2, severity: warning }
             exp_annotations:
               summary: More than 1% of the round trips from n1 to n2 take over 250 ms.
-              runbook_url: docs/runbooks.md#raftstorepeerslow
+              runbook_url: docs/troubleshooting.md#raftstorepeerslow
 
   - name: RaftStorePrefixQuotaNearlyFull
     interval: 1m
@@ -236,11 +236,11 @@ tests:
           - exp_labels: { job: a, prefix: x/, severity: warning }
             exp_annotations:
               summary: The prefix 'x/' of a has used 90% of its quota.
-              runbook_url: docs/runbooks.md#raftstoreprefixquotanearlyfull
+              runbook_url: docs/troubleshooting.md#raftstoreprefixquotanearlyfull
           - exp_labels: { job: a, prefix: y/, severity: warning }
             exp_annotations:
               summary: The prefix 'y/' of a has used 90% of its quota.
-              runbook_url: docs/runbooks.md#raftstoreprefixquotanearlyfull
+              runbook_url: docs/troubleshooting.md#raftstoreprefixquotanearlyfull
 
   - name: RaftStoreConnectionsNearLimit
     interval: 1m
@@ -257,4 +257,4 @@ tests:
           - exp_labels: { job: a, instance: n1, severity: warning }
             exp_annotations:
               summary: n1 has used 90% of its client connections.
-              runbook_url: docs/runbooks.md#raftstoreconnectionsnearlimit
+              runbook_url: docs/troubleshooting.md#raftstoreconnectionsnearlimit

@@ -10,7 +10,7 @@ groups:
           severity: critical
         annotations:
           summary: "No member of {{ $labels.job }} has a leader. Writes and linearizable reads fail."
-          runbook_url: docs/runbooks.md#raftstorequorumlost
+          runbook_url: docs/troubleshooting.md#raftstorequorumlost
 
       - alert: RaftStoreClusterDown
         expr: |
@@ -21,7 +21,7 @@ groups:
           severity: critical
         annotations:
           summary: "No member of {{ $labels.job }} can be scraped."
-          runbook_url: docs/runbooks.md#raftstoreclusterdown
+          runbook_url: docs/troubleshooting.md#raftstoreclusterdown
 
       - alert: RaftStoreMembersDown
         expr: |
@@ -32,7 +32,7 @@ groups:
           severity: warning
         annotations:
           summary: "Some members of {{ $labels.job }} are down or cannot be scraped."
-          runbook_url: docs/runbooks.md#raftstoremembersdown
+          runbook_url: docs/troubleshooting.md#raftstoremembersdown
 
       - alert: RaftStoreNodeOutOfService
         expr: raftstore_health_check_failing{impact="out-of-service"} == 1
@@ -41,7 +41,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} is out of service, because its check {{ $labels.check }} fails."
-          runbook_url: docs/runbooks.md#raftstorenodeoutofservice
+          runbook_url: docs/troubleshooting.md#raftstorenodeoutofservice
 
       - alert: RaftStoreNodeDegraded
         expr: raftstore_health_check_failing{impact="degraded"} == 1
@@ -50,7 +50,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} is degraded, because its check {{ $labels.check }} fails."
-          runbook_url: docs/runbooks.md#raftstorenodedegraded
+          runbook_url: docs/troubleshooting.md#raftstorenodedegraded
 
       - alert: RaftStoreNodeWarning
         expr: raftstore_health_check_failing{impact="warning"} == 1
@@ -59,7 +59,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} needs attention, because its check {{ $labels.check }} fails."
-          runbook_url: docs/runbooks.md#raftstorenodewarning
+          runbook_url: docs/troubleshooting.md#raftstorenodewarning
 
       - alert: RaftStoreFrequentLeaderChanges
         expr: max by (namespace, job) (increase(raftstore_raft_leaders_seen_total[15m])) > 6
@@ -68,7 +68,7 @@ groups:
           severity: warning
         annotations:
           summary: "The leader of {{ $labels.job }} changed more than 6 times in 15 minutes."
-          runbook_url: docs/runbooks.md#raftstorefrequentleaderchanges
+          runbook_url: docs/troubleshooting.md#raftstorefrequentleaderchanges
 
       - alert: RaftStoreMixedVersions
         expr: count by (namespace, job) (count by (namespace, job, version) (raftstore_build_info)) > 1
@@ -77,7 +77,7 @@ groups:
           severity: warning
         annotations:
           summary: "The members of {{ $labels.job }} have run different versions for 6 hours."
-          runbook_url: docs/runbooks.md#raftstoremixedversions
+          runbook_url: docs/troubleshooting.md#raftstoremixedversions
 
       - alert: RaftStoreRequestsFailing
         expr: |
@@ -93,7 +93,7 @@ groups:
           severity: warning
         annotations:
           summary: "More than 5% of the requests to {{ $labels.instance }} fail."
-          runbook_url: docs/runbooks.md#raftstorerequestsfailing
+          runbook_url: docs/troubleshooting.md#raftstorerequestsfailing
 
       - alert: RaftStoreRequestsSlow
         expr: |
@@ -106,7 +106,7 @@ groups:
           severity: warning
         annotations:
           summary: "More than 1% of the reads and writes on {{ $labels.instance }} take over 500 ms."
-          runbook_url: docs/runbooks.md#raftstorerequestsslow
+          runbook_url: docs/troubleshooting.md#raftstorerequestsslow
 
       - alert: RaftStoreDiskSlow
         expr: histogram_quantile(0.99, rate(raftstore_log_sync_duration_seconds_bucket[5m])) > 0.25
@@ -115,7 +115,7 @@ groups:
           severity: warning
         annotations:
           summary: "More than 1% of the log syncs on {{ $labels.instance }} take over 250 ms."
-          runbook_url: docs/runbooks.md#raftstorediskslow
+          runbook_url: docs/troubleshooting.md#raftstorediskslow
 
       - alert: RaftStorePeerSlow
         expr: histogram_quantile(0.99, rate(raftstore_peer_round_trip_duration_seconds_bucket[5m])) > 0.25
@@ -124,7 +124,7 @@ groups:
           severity: warning
         annotations:
           summary: "More than 1% of the round trips from {{ $labels.instance }} to {{ $labels.peer }} take over 250 ms."
-          runbook_url: docs/runbooks.md#raftstorepeerslow
+          runbook_url: docs/troubleshooting.md#raftstorepeerslow
 
       - alert: RaftStorePrefixQuotaNearlyFull
         expr: >
@@ -136,7 +136,7 @@ groups:
           severity: warning
         annotations:
           summary: "The prefix '{{ $labels.prefix }}' of {{ $labels.job }} has used 90% of its quota."
-          runbook_url: docs/runbooks.md#raftstoreprefixquotanearlyfull
+          runbook_url: docs/troubleshooting.md#raftstoreprefixquotanearlyfull
 
       - alert: RaftStoreConnectionsNearLimit
         expr: raftstore_client_connections / raftstore_client_connections_limit > 0.9
@@ -145,4 +145,4 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} has used 90% of its client connections."
-          runbook_url: docs/runbooks.md#raftstoreconnectionsnearlimit
+          runbook_url: docs/troubleshooting.md#raftstoreconnectionsnearlimit

@@ -5,79 +5,51 @@ items:
 - name: Start
   expanded: true
   items:
-  - { name: Run a local cluster, href: ../local-cluster.md }
-  - { name: Develop on Windows or macOS, href: ../platforms.md }
-  - { name: Three nodes with TLS, href: ../tls.md }
-  - { name: "Users, roles and tokens", href: ../users.md }
-  - { name: Log in without a password, href: ../issuers.md }
-  - { name: Encrypt the disks, href: ../encryption.md }
-  - { name: Install on Debian, href: ../install.md }
-  - { name: Run on Kubernetes, href: ../kubernetes.md }
-  - { name: Enlarge the volumes on Kubernetes, href: ../kubernetes-volumes.md }
-  - { name: Move in from etcd, href: ../from-etcd.md }
-  - { name: Move in from Consul, href: ../from-consul.md }
-- name: Concepts
-  expanded: true
-  items:
-  - { name: Core concepts, href: ../concepts.md }
+  - { name: Run a local cluster, href: ../run-a-local-cluster.md }
+  - { name: Develop on Windows or macOS, href: ../develop-on-windows-or-macos.md }
+  - { name: Concepts, href: ../concepts.md }
   - { name: Guarantees, href: ../guarantees.md }
-  - { name: Speed compared with etcd, href: ../performance.md }
-- name: Develop
+  - { name: Speed compared with etcd, href: ../speed-compared-with-etcd.md }
+- name: Use it
   expanded: true
   items:
-  - { name: Recipes, href: ../guide.md }
-  - { name: Locks and elections, href: ../locks.md }
-  - { name: See who changed what, href: ../history.md }
-  - { name: Undo a mistake, href: ../undo.md }
-  - { name: Import and export, href: ../import-export.md }
-  - { name: Use etcd's clients, href: ../etcd.md }
-  - name: Python, Go and JavaScript
-    href: ../examples.md
-    items:
-    - { name: Python, href: ../python.md }
-    - { name: A lock from Python, href: ../python-lock.md }
-    - { name: Go, href: ../go.md }
-    - { name: JavaScript, href: ../javascript.md }
-  - name: .NET
-    href: ../dotnet.md
-    items:
-    - { name: Live configuration in ASP.NET Core, href: ../dotnet-configuration.md }
-    - { name: Locks and leaders, href: ../dotnet-locks.md }
-    - { name: The key ring, href: ../dotnet-data-protection.md }
-    - { name: Orleans, href: ../dotnet-orleans.md }
-    - { name: Aspire, href: ../dotnet-aspire.md }
-    - { name: Testing, href: ../dotnet-testing.md }
-    - { name: Embed a node, href: ../embedding.md }
+  - { name: Recipes, href: ../recipes.md }
+  - { name: Locks and elections, href: ../locks-and-elections.md }
+  - { name: Undo a mistake, href: ../undo-a-mistake.md }
+  - { name: "Python, Go and JavaScript", href: ../python-go-and-javascript.md }
+  - { name: Use etcd's clients, href: ../use-etcds-clients.md }
+  - { name: From etcd, href: ../from-etcd.md }
+  - { name: From Consul or ZooKeeper, href: ../from-consul-or-zookeeper.md }
+- name: .NET
+  expanded: true
+  items:
+  - { name: Get started with .NET, href: ../get-started-with-dotnet.md }
+  - { name: Configure ASP.NET Core, href: ../configure-aspnet-core.md }
+  - { name: Locks and leaders in .NET, href: ../locks-and-leaders-in-dotnet.md }
+  - { name: Run Orleans, href: ../run-orleans.md }
+  - { name: "Tests, Aspire and embedding", href: ../tests-aspire-and-embedding.md }
+- name: Install and secure
+  expanded: true
+  items:
+  - { name: Install on Debian, href: ../install-on-debian.md }
+  - { name: Run on Kubernetes, href: ../run-on-kubernetes.md }
+  - { name: Proxies and pods, href: ../proxies-and-pods.md }
+  - { name: Three nodes with TLS, href: ../three-nodes-with-tls.md }
+  - { name: "Users, roles and tokens", href: ../users-roles-and-tokens.md }
+  - { name: Log in without a password, href: ../log-in-without-a-password.md }
+  - { name: Encrypt the disks, href: ../encrypt-the-disks.md }
 - name: Operate
   expanded: true
   items:
-  - { name: Overview, href: ../operations.md }
-  - { name: Production checklist, href: ../production-checklist.md }
-  - { name: "Add, remove and move nodes", href: ../members.md }
-  - { name: Replace a dead node, href: ../replace-node.md }
-  - { name: Upgrade or restart, href: ../upgrades.md }
-  - { name: Back up, href: ../backups.md }
-  - { name: Restore a backup, href: ../restore.md }
-  - { name: Recover a lost majority, href: ../recover.md }
-  - { name: Troubleshoot, href: ../troubleshooting.md }
-  - { name: Proxies and pods, href: ../deployment.md }
-  - name: Monitor
-    href: ../monitoring.md
-    items:
-    - { name: Health checks, href: ../health.md }
-    - { name: Dashboard, href: ../dashboard.md }
-    - { name: Runbooks, href: ../runbooks.md }
-    - { name: Measure performance, href: ../benchmarks.md }
-    - { name: Test with faults, href: ../game-day.md }
-  - name: Size and scale
-    href: ../capacity.md
-    items:
-    - { name: Zones and regions, href: ../zones.md }
-    - { name: Read replicas, href: ../read-replicas.md }
-    - { name: Limit a greedy client, href: ../overload.md }
-    - { name: Limit a prefix, href: ../quotas.md }
-    - { name: Several clusters, href: ../cells.md }
-    - { name: A standby, href: ../standby.md }
+  - { name: Operations, href: ../operations.md }
+  - { name: Monitoring, href: ../monitoring.md }
+  - { name: Troubleshooting, href: ../troubleshooting.md }
+  - { name: Add and replace nodes, href: ../add-and-replace-nodes.md }
+  - { name: Upgrade or restart, href: ../upgrade-or-restart.md }
+  - { name: Back up and restore, href: ../back-up-and-restore.md }
+  - { name: Recover from a disaster, href: ../recover-from-a-disaster.md }
+  - { name: Zones and read replicas, href: ../zones-and-read-replicas.md }
+  - { name: Size and share a cluster, href: ../size-and-share-a-cluster.md }
 - name: Reference
   items:
   - { name: HTTP API, href: ../http-api.md }
@@ -104,6 +76,6 @@ items:
   - { name: Architecture, href: ../ARCHITECTURE.md }
   - { name: The Raft core, href: ../../src/RaftStore.Raft/README.md }
   - { name: Files on disk, href: ../../src/RaftStore.Storage/FORMAT.md }
-  - { name: Verification, href: ../verification.md }
+  - { name: Verification, href: ../../tests/VERIFICATION.md }
   - { name: Decisions, href: ../adr/README.md }
   - { name: Contributing, href: ../../CONTRIBUTING.md }

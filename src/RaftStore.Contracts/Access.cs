@@ -55,7 +55,8 @@ public sealed record ClaimRule(
 /// <summary>
 /// An issuer, and the <c>kid</c> of each key that the cluster holds for it. A key without one has an empty id.
 /// </summary>
-public sealed record IssuerInfo(IssuerSettings Settings, IReadOnlyList<string> KeyIds);
+/// <param name="Failure">Why the node that responds could not fetch the keys last time; absent if it could.</param>
+public sealed record IssuerInfo(IssuerSettings Settings, IReadOnlyList<string> KeyIds, string? Failure = null);
 
 /// <summary>The response to <c>GET /v1/auth/issuers</c>.</summary>
 /// <param name="Revision">The revision of all users, roles and issuers.</param>

@@ -1,6 +1,6 @@
 namespace RaftStore.Contracts;
 
-/// <summary>A health check that fails on a node. <c>docs/health.md</c> lists the checks.</summary>
+/// <summary>A health check that fails on a node. <c>docs/monitoring.md</c> lists the checks.</summary>
 /// <param name="Check">The check's name, such as <c>disk_space</c>.</param>
 /// <param name="Impact">One of <see cref="HealthImpacts"/>.</param>
 /// <param name="Message">

@@ -40,6 +40,7 @@ internal static class CommandRunner
                 PutCommand.Create(),
                 GetCommand.Create(),
                 EditCommand.Create(),
+                IncrCommand.Create(),
                 DelCommand.Create(),
                 ListCommand.Create(),
                 WatchCommand.Create(),

@@ -23,6 +23,7 @@ internal static class ParseErrors
         ["scan"] = "list",
         ["keys"] = "list",
         ["cat"] = "get",
+        ["increment"] = "incr",
         ["restore"] = "snapshot restore",
         ["rollback"] = "undo",
         ["config"] = "settings",
@@ -195,9 +196,11 @@ internal static class ParseErrors
             ("settings", _) when word.Contains('=') => $"to change a setting, use kvctl settings set {word}",
             ("settings", _) =>
                 $"unknown command '{word}'; kvctl settings shows them all, kvctl settings set NAME=VALUE changes one",
-            ("chaos", "kill" or "pause") => $"to {word} a node, use scripts/cluster.sh {word} NODE",
+            ("chaos", "kill" or "pause") => $"to {word} a node, use kvctl cluster {word} NODE",
             (_, "mirror" or "make-mirror") =>
-                "for a standby, see docs/standby.md. For a live copy of keys, use etcdctl make-mirror",
+                "for a standby, see docs/recover-from-a-disaster.md. For a live copy of keys, use etcdctl make-mirror",
+            (_, "ttl") =>
+                "a key lives as long as its lease: kvctl get KEY --meta names it, and kvctl lease get ID shows its time",
             (_, "defrag" or "defragment") =>
                 "no defrag is needed: the nodes give back free memory and disk space by themselves",
             _ => $"unknown command '{word}'"
@@ -220,6 +223,7 @@ internal static class ParseErrors
             _ when name.Length == 0 => error.Message,
             [] when error.SymbolResult is OptionResult { IdentifierToken: not null } =>
                 $"{name} needs a value{TrailingPrefixHint(error.SymbolResult)}",
+            [] when name == "REVISION" => "REVISION is missing; kvctl log shows the newest revisions",
             [] => $"{name} is missing",
             [var token] when isNumber => $"{name} '{token.Value}' is not a whole number, or too large",
             [_, _, ..] when name.StartsWith('-') => $"{name} is given twice",

@@ -65,6 +65,30 @@ public sealed class DocumentTests
     }
 
     [Fact]
+    public void Index_EveryPage_IsListed()
+    {
+        string index = Repository.Read("docs/index.md");
+        HashSet<string> listed = [.. Markdown.Links(index[index.IndexOf("## All pages")..]), "index.md"];
+
+        Rule.AssertNone(
+            PagesIn("docs/").Concat(PagesIn("docs/reference/")).Where(path => !listed.Contains(path["docs/".Length..]))
+        );
+    }
+
+    [Fact]
+    public void Guides_AreFewAndNamedAfterTheirTitles()
+    {
+        string[] guides = [.. PagesIn("docs/").Except(["docs/index.md"])];
+
+        Assert.InRange(guides.Length, 1, 36);
+        Assert.All(guides, path =>
+        {
+            string title = Repository.Read(path).Split('\n')[0].Replace(" .NET", " dotnet");
+            Assert.Equal(Markdown.Anchors(title).Single(), Path.GetFileNameWithoutExtension(path), ignoreCase: true);
+        });
+    }
+
+    [Fact]
     public void Verification_EveryNamedTest_Exists()
     {
         string tests = string.Concat(
@@ -73,7 +97,7 @@ public sealed class DocumentTests
         string[] named =
         [
             .. TestName
-                .Matches(Repository.Read("docs/verification.md"))
+                .Matches(Repository.Read("tests/VERIFICATION.md"))
                 .Select(match => match.Groups["name"].Value)
                 .Distinct(),
         ];
@@ -136,6 +160,9 @@ public sealed class DocumentTests
 
         Assert.Equal(["docs/x.md: nothing.md", "docs/x.md: #gone"], broken);
     }
+
+    private static IEnumerable<string> PagesIn(string folder) =>
+        Repository.Files(".md").Where(path => path == folder + Path.GetFileName(path));
 
     private static IEnumerable<string> BrokenLinks(string path, string text)
     {

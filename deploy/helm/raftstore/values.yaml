@@ -1,9 +1,9 @@
-# docs/kubernetes.md explains how to install, scale and repair a cluster.
+# docs/run-on-kubernetes.md explains how to install, scale and repair a cluster.
 
 # The number of members: 1, 3, 5, 7 or 9. Change it with helm upgrade, not with kubectl scale.
 replicas: 3
 
-# Members that serve clients but never vote, behind the service NAME-read. See docs/read-replicas.md.
+# Members that serve clients but never vote, behind the service NAME-read. See docs/zones-and-read-replicas.md#read-replicas.
 readReplicas:
   # 0 to 64. A replica's data is in an emptyDir, and each new pod copies the store from the leader.
   count: 0
@@ -35,10 +35,10 @@ insecure: false
 # A secret whose key "token" holds a token with the permission "members". You need it only if authentication is on and TLS is off.
 membersTokenSecret: ""
 
-# A secret whose key "key" holds the keys that encrypt the volumes, one on each line. A pod reads it when it starts. See docs/encryption.md.
+# A secret whose key "key" holds the keys that encrypt the volumes, one on each line. A pod reads it when it starts. See docs/encrypt-the-disks.md.
 dataKeySecret: ""
 
-# After each installation and upgrade, a job applies these roles, users and issuers, and enables authentication. See docs/kubernetes.md.
+# After each installation and upgrade, a job applies these roles, users and issuers, and enables authentication. See docs/run-on-kubernetes.md.
 access:
   enabled: false
   # Also deletes those that are not listed here.
@@ -59,14 +59,14 @@ access:
     # Which service account acts as which user.
     rules: []
 
-# A node uses three quarters of the memory limit, and derives the store's quota from that. See docs/capacity.md.
+# A node uses three quarters of the memory limit, and derives the store's quota from that. See docs/size-and-share-a-cluster.md.
 resources:
   requests:
     cpu: 250m
   limits:
     memory: 1Gi
 
-# To change these values after the installation, see docs/kubernetes-volumes.md.
+# To change these values after the installation, see docs/run-on-kubernetes.md#enlarge-the-volumes.
 persistence:
   # At least three times the store, plus 1 GiB.
   size: 8Gi
@@ -80,7 +80,7 @@ spread:
   # Equal numbers of pods in all zones. With "required", nodes without a zone label get no pod.
   zones: preferred
 
-# The zones in which the leader should run, the most preferred first. Needs Kubernetes 1.35, or see docs/kubernetes.md.
+# The zones in which the leader should run, the most preferred first. Needs Kubernetes 1.35, or see docs/run-on-kubernetes.md.
 leaderZones: []
 
 backup:

@@ -94,8 +94,8 @@ internal sealed class ClusterIdGuard(
         catch (OperationCanceledException) when (isAmbiguous && context.Now >= call.Deadline)
         {
             string why =
-                $"{_seeds[0].Address.Authority} was not asked: the nodes that do not respond may belong to another cluster; "
-                + "the option ClusterId says which one you mean";
+                $"some nodes do not respond, and may still be starting. {_seeds[0].Address.Authority} was not asked, because "
+                + "they could belong to another cluster; the option ClusterId says which one you mean";
             throw new RaftStoreException(RaftStoreErrorCode.Unreachable, WriteOutcome.NotApplied, why) { Detail = why };
         }
     }

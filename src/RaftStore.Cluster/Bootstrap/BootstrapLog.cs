@@ -36,7 +36,7 @@ internal static partial class BootstrapLog
     [LoggerMessage(
         2393,
         LogLevel.Warning,
-        "{Name} of another cluster, {Cluster}, is at {Address}{Note}, where this node expects a peer. See 'Another cluster' in docs/health.md"
+        "{Name} of another cluster, {Cluster}, is at {Address}{Note}, where this node expects a peer. See 'Another cluster' in docs/troubleshooting.md"
     )]
     public static partial void ForeignNode(ILogger log, string name, ClusterId cluster, string address, string note);
 

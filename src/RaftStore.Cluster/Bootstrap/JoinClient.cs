@@ -106,7 +106,7 @@ internal sealed class JoinClient(
             }
 
             const string Remedy =
-                " Give this node --join-token-file, or add a user without a password for its certificate: see docs/users.md.";
+                " Give this node --join-token-file, or add a user without a password for its certificate: see docs/users-roles-and-tokens.md.";
             Note($"{url}: {reason}{(status == HttpStatusCode.Unauthorized ? Remedy : "")}");
         }
         catch (Exception exception)

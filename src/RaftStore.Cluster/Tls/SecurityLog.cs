@@ -6,7 +6,11 @@ internal static partial class SecurityLog
     [LoggerMessage(2700, LogLevel.Information, "The certificate for {Purpose} is {Subject}, valid until {NotAfter:u}")]
     public static partial void CertificateInUse(ILogger log, string purpose, string subject, DateTime notAfter);
 
-    [LoggerMessage(2702, LogLevel.Warning, "{Expiry}. Its files are {Files}; docs/tls.md says how to replace them")]
+    [LoggerMessage(
+        2702,
+        LogLevel.Warning,
+        "{Expiry}. Its files are {Files}; docs/three-nodes-with-tls.md says how to replace them"
+    )]
     public static partial void CertificateExpires(ILogger log, string expiry, string files);
 
     [LoggerMessage(2703, LogLevel.Error, "The audit log {Path} cannot be written: {Why}")]

@@ -7,7 +7,7 @@ internal sealed class RulesVersionTable : StateTable
     internal const string TooOld =
         "An older version of RaftStore wrote this data, and this version cannot use it. Nothing was changed. If that was "
         + "1.0.0-rc.1 or later, run the older version and kvctl snapshot save, then kvctl snapshot restore of this version. "
-        + "See 'Older data' in docs/upgrades.md.";
+        + "See 'Older data' in docs/upgrade-or-restart.md.";
 
     private RulesVersionView _view = new(RulesVersion.None);
 

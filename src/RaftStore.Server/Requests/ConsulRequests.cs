@@ -8,7 +8,7 @@ namespace RaftStore.Server.Requests;
 internal static class ConsulRequests
 {
     /// <summary>The error's text. It must stay below 80 characters: see <see cref="NeedsPlainText"/>.</summary>
-    public const string Explanation = "RaftStore does not serve Consul's API. See docs/from-consul.md.";
+    public const string Explanation = "RaftStore does not serve Consul's API. See docs/from-consul-or-zookeeper.md.";
 
     /// <summary>The error for a recognized request.</summary>
     public static readonly Problem Refusal = new(ProblemType.InvalidRequest, Explanation);

@@ -62,7 +62,7 @@ internal sealed partial class EarlierBackupFinder(ReplicaHost host, ServerSettin
             }
 
             return $"--backup-to holds the backups of cluster {clusters}, and a new cluster would be empty. "
-                + "Restore them as in docs/restore.md, or give all nodes another --backup-to";
+                + "Restore them as in docs/back-up-and-restore.md, or give all nodes another --backup-to";
         }
         catch (Exception failure) when (failure is BackupException or OperationCanceledException)
         {

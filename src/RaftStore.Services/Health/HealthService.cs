@@ -66,13 +66,13 @@ internal sealed class HealthService(
 
     private const string CorrectAddresses =
         "Find out which cluster has your data. Stop the nodes of the other, or correct the addresses. "
-        + "See 'Another cluster' in docs/health.md.";
+        + "See 'Another cluster' in docs/troubleshooting.md.";
 
     private readonly DateTime _startTime = node.Host.Time.GetUtcNow().UtcDateTime;
 
     /// <summary>
     /// All checks, the gravest first. Those that etcd 3.5.30 has too keep its names. To add a check, add a row here and
-    /// in <c>docs/health.md</c>.
+    /// in <c>docs/monitoring.md</c>.
     /// </summary>
     public IReadOnlyList<HealthCheck> Checks =>
         field ??= [
@@ -136,7 +136,7 @@ internal sealed class HealthService(
                 Warning,
                 FindMissingKeys,
                 "Do not stop the node: it may hold the only copy of that key. Put the key back into the file. If it "
-                    + "is lost, run kvctl snapshot save now. See 'A key is missing' in docs/encryption.md."
+                    + "is lost, run kvctl snapshot save now. See 'A key is missing' in docs/encrypt-the-disks.md."
             ),
             new("peer_addresses", Warning, () => FindForeignNodes(isOutnumbered: false), CorrectAddresses),
             new(
@@ -156,19 +156,20 @@ internal sealed class HealthService(
                 "certificates",
                 Warning,
                 FindBadCertificate,
-                "Replace the files, which the node reloads without a restart. For a CA, see 'Change the CA' in docs/tls.md."
+                "Replace the files, which the node reloads without a restart. For a CA, see 'Change the CA' in docs/three-nodes-with-tls.md."
             ),
             new(
                 "node_user",
                 Warning,
                 FindMissingNodeUser,
-                "Add a user with --no-password and the permission members for its peer certificate, or give it --join-token-file. See 'Nodes' in docs/users.md."
+                "Add a user with --no-password and the permission members for its peer certificate, or give it --join-token-file. "
+                    + "See 'Nodes' in docs/users-roles-and-tokens.md."
             ),
             new(
                 "issuers",
                 Warning,
                 FindFailingIssuers,
-                "Logins go on with the stored keys, but new keys do not work, and withdrawn ones do not stop. Check the issuer, its URL and its CA."
+                "Only the stored keys work, if there are any, and withdrawn ones do not stop. Check the issuer, its URL and its CA."
             ),
             new(
                 "jobs",
@@ -221,7 +222,7 @@ internal sealed class HealthService(
                 "limits",
                 Warning,
                 () => FindGreedyClient(status),
-                "Other clients still get their share. Make that client send fewer requests at once, or see docs/overload.md."
+                "Other clients still get their share. Make that client send fewer requests at once, or see docs/size-and-share-a-cluster.md."
             ),
             Advise(
                 "memory",
@@ -239,7 +240,7 @@ internal sealed class HealthService(
                 "certificates",
                 Warning,
                 () => FindPlaintext(status),
-                "Unless the network or a proxy encrypts this traffic, set up TLS: see docs/tls.md."
+                "Unless the network or a proxy encrypts this traffic, set up TLS: see docs/three-nodes-with-tls.md."
             ),
         ];
 

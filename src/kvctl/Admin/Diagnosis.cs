@@ -101,7 +101,7 @@ internal static class Diagnosis
         {
             return Error(
                 $"The cluster has no quorum: {responding} of {voters.Length} voters respond. It serves only stale reads.",
-                "Start the other voters. If they are lost for good, see docs/recover.md."
+                "Start the other voters. If they are lost for good, see docs/recover-from-a-disaster.md."
             );
         }
 
@@ -145,7 +145,7 @@ internal static class Diagnosis
         {
             yield return Warning(
                 $"A cluster of {TextFormat.Count(voters, "voter")} survives {TextFormat.Count((voters - 1) / 2, "failure")}.",
-                "Run 3 or 5 voters: see docs/members.md."
+                "Run 3 or 5 voters: see docs/add-and-replace-nodes.md."
             );
         }
 
@@ -228,7 +228,11 @@ internal static class Diagnosis
         }
         else if (cluster.Zones?.Any(zone => !zone.SurvivesLoss) == true)
         {
-            yield return Warning(summary, $"{ZoneFailureTolerance.Advice} See docs/zones.md.", check: "zones");
+            yield return Warning(
+                summary,
+                $"{ZoneFailureTolerance.Advice} See docs/zones-and-read-replicas.md.",
+                check: "zones"
+            );
         }
         else if (cluster.Zones?.Any(zone => zone.SurvivesLossNow == false) == true)
         {

@@ -17,7 +17,7 @@ internal static class UpgradeCommand
         finalize.SetAction(isWrite: true, FinalizeAsync);
         return new Command(
             "upgrade",
-            "Manages a rolling upgrade. See docs/upgrades.md. kvctl status shows the members' versions."
+            "Manages a rolling upgrade. See docs/upgrade-or-restart.md. kvctl status shows the members' versions."
         )
         {
             finalize,

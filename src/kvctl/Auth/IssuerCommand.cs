@@ -334,6 +334,7 @@ internal static class IssuerCommand
                     ? "none yet; kvctl status says why"
                     : $"{issuer.KeyIds.Count}, {source}: {string.Join(", ", issuer.KeyIds)}"
             ),
+            ("last fetch", issuer.Failure),
             .. (settings.Rules ?? []).Select((rule, index) => ($"rule {index + 1}", (string?)Describe(rule))),
         ];
         return $"{settings.Name}\n"

@@ -163,6 +163,10 @@ internal static class TlsCommand
         {
             throw new UsageException($"{path}.key is not the key of {path}.crt");
         }
+        catch (CryptographicException e)
+        {
+            throw new UsageException($"{path}.crt or {path}.key is damaged: {e.Message}");
+        }
     }
 
     /// <summary>

@@ -19,6 +19,9 @@ internal static class Examples
         # Store a file
         kvctl put config/logo --file logo.png
 
+        # Count a visit
+        kvctl incr visits
+
         # Read a key
         kvctl get config/color
 

@@ -92,6 +92,8 @@ internal sealed record WatchOutput(long Revision, IEnumerable<EventOutput> Event
 
 internal sealed record EventOutput(string Type, ItemOutput Item);
 
+internal sealed record IncrOutput(long Value);
+
 internal sealed record CompactOutput(bool AlreadyCompacted);
 
 [JsonSourceGenerationOptions(
@@ -105,5 +107,6 @@ internal sealed record CompactOutput(bool AlreadyCompacted);
 [JsonSerializable(typeof(CountOutput))]
 [JsonSerializable(typeof(DeletionOutput))]
 [JsonSerializable(typeof(WatchOutput))]
+[JsonSerializable(typeof(IncrOutput))]
 [JsonSerializable(typeof(CompactOutput))]
 internal sealed partial class KeysJson : JsonSerializerContext;

@@ -471,6 +471,7 @@ internal sealed record MemberRow(
             (_, { Snapshot: { } snapshot }) => Describe(snapshot),
             ({ Problems: [{ Impact: not HealthImpacts.Warning } problem, ..] }, _) => $"failing: {problem.Check}",
             (_, { Healthy: false }) when IsFromLeader => "cut off from leader",
+            ({ Role: "pre-candidate" or "candidate" }, _) => "has no leader",
             (_, { TooSmall: true }) => "too little memory",
             (_, { Stalled: true }) => "stalled",
             ({ Problems: [var problem, ..] }, _) => $"warning: {problem.Check}",

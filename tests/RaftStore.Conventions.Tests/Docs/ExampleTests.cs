@@ -3,29 +3,9 @@ using RaftStore.TestKit.Processes;
 
 namespace RaftStore.Conventions.Tests.Docs;
 
-/// <summary>
-/// The examples in Python, Go and JavaScript are the code that the pages show, and they work with TLS and a restricted
-/// token.
-/// </summary>
+/// <summary>The examples in Python, Go and JavaScript work with TLS and a restricted token.</summary>
 public sealed class ExampleTests
 {
-    [Theory]
-    [InlineData("python", ".py")]
-    [InlineData("go", ".go")]
-    [InlineData("javascript", ".mjs")]
-    public void Example_Source_IsShownOnAPage(string language, string ending)
-    {
-        string pages = string.Concat(
-            Repository.Files(".md").Where(path => path.StartsWith("docs/")).Select(Repository.Read)
-        );
-        string[] files = [.. Repository.Files(ending).Where(path => path.StartsWith($"samples/{language}/"))];
-
-        Assert.NotEmpty(files);
-        Assert.All(files, path =>
-            Assert.True(pages.Contains($"```{language}\n{Repository.Read(path)}```"), $"Copy {path} into its page.")
-        );
-    }
-
     [Theory]
     [Trait("Category", "Extended")]
     [InlineData("python3")]

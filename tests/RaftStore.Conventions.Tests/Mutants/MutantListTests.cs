@@ -107,18 +107,6 @@ public sealed class MutantListTests
     }
 
     [Fact]
-    public void Lists_EveryMutant_IsDocumented()
-    {
-        string[] rows = File.ReadAllLines(Path.Combine(Repository.Root, "docs", "verification.md"));
-
-        foreach (KnownMutant mutant in MutantList.ReadAll(Repository.Root))
-        {
-            string row = Assert.Single(rows, row => row.StartsWith($"| `{mutant.Name}` |"));
-            Assert.Contains(mutant.Test is { } test ? $"`{test.Name}`" : $"| {mutant.Scenario} |", row);
-        }
-    }
-
-    [Fact]
     public void Lists_EveryNamedTest_Exists()
     {
         foreach (

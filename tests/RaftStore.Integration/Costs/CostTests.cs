@@ -3,7 +3,7 @@ using RaftStore.Etcd;
 namespace RaftStore.Integration.Costs;
 
 /// <summary>
-/// No request may take much more than its size and its metered cost explain. docs/verification.md describes the search.
+/// No request may take much more than its size and its metered cost explain. tests/VERIFICATION.md describes the search.
 /// </summary>
 public sealed class CostTests(ITestOutputHelper output)
 {

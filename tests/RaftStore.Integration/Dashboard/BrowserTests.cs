@@ -345,11 +345,49 @@ public sealed class BrowserTests
     }
 
     [Fact]
+    public async Task Changes_AnImportAndAnUndoneDeletion_TellTheirStory()
+    {
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(1);
+        TestNode node = cluster.Nodes[0];
+        await cluster.PutAsync(node, "config/color", "blue");
+        for (int i = 0; i < 60; i++)
+        {
+            await cluster.PutAsync(node, $"users/{i:000}/name", "a");
+            await cluster.PutAsync(node, "heartbeat", "b");
+        }
+
+        (_, string deleted) = await node.Http.SendJsonAsync(HttpMethod.Delete, "/v1/kv?prefix=users/", null);
+        long revision = (long)JsonNode.Parse(deleted)!["revision"]!;
+        await using Browser browser = await Browser.OpenAsync(node);
+        await Expect(browser.Page.GetByText("since you opened this page").First).ToBeVisibleAsync();
+        await browser.FollowAsync("Changes");
+        ILocator deletion = browser.Card("Large deletions").Locator(".feed > li");
+        await Expect(browser.Card("Changes").Locator(".feed > li"))
+            .ToContainTextAsync(["60 keys deleted", "59 earlier repeats", "60 writes", "config/color"]);
+        string undo = (await deletion.GetByRole(AriaRole.Link, new() { Name = "Undo" }).GetAttributeAsync("href"))!;
+
+        await SendAsync(node, "POST /v1/revert?prefix=users/", $$"""{"undo":{{revision}}}""");
+        await cluster.PutAsync(node, "users/new", "c");
+
+        await Expect(deletion).ToContainTextAsync("60 keys deletedundone");
+        await Expect(deletion.GetByRole(AriaRole.Link, new() { Name = "Undo" })).ToHaveCountAsync(0);
+        await browser.CheckLooksAsync("story");
+        await browser.Page.EvaluateAsync("hash => location.hash = hash", undo);
+        await Expect(browser.Page.GetByRole(AriaRole.Status)).ToContainTextAsync("has been undone");
+
+        // Once a key has another value, the page only says why it cannot undo.
+        await node.Http.DeleteAsync("users/007/name");
+        await browser.Page.ReloadAsync();
+        await Expect(browser.Page.GetByRole(AriaRole.Alert)).ToContainTextAsync("has changed the key");
+        await Expect(browser.Button("Try again")).ToHaveCountAsync(0);
+    }
+
+    [Fact]
     public async Task Feed_NewWrites_AppearUnlessSomebodyUsesTheList()
     {
         using LoopbackCluster cluster = await LoopbackCluster.StartAsync(1);
         TestNode node = cluster.Nodes[0];
-        await Concurrently.RunAsync(25, i => cluster.PutAsync(node, $"old/{i}", "1"));
+        await Concurrently.RunAsync(25, i => cluster.PutAsync(node, $"old-{i}", "1"));
         await using Browser browser = await Browser.OpenAsync(node);
         await browser.FollowAsync("Changes");
         ILocator rows = browser.Card("Changes").Locator(".feed > li");
@@ -362,13 +400,13 @@ public sealed class BrowserTests
         // The other list asks twice meanwhile, so this one has had its turn.
         await browser.Page.WaitForResponseAsync(new Regex("min_deletes"));
         await browser.Page.WaitForResponseAsync(new Regex("min_deletes"));
-        await Expect(rows.First).ToContainTextAsync("old/");
+        await Expect(rows.First).ToContainTextAsync("old-");
         await browser.Page.Mouse.MoveAsync(0, 0);
         await Expect(rows.First).ToContainTextAsync(Markup);
 
         await browser.Button("Older changes").ClickAsync();
         await Expect(rows).ToHaveCountAsync(26);
-        await browser.Field("Prefix").FillAsync("old/2");
+        await browser.Field("Prefix").FillAsync("old-2");
         await browser.Button("Filter").ClickAsync();
         await Expect(rows).ToHaveCountAsync(6);
 
@@ -379,7 +417,7 @@ public sealed class BrowserTests
             string body = (await response.TextAsync()).Replace("InDoubt\":false", "InDoubt\":true");
             await route.FulfillAsync(new() { Response = response, Body = body });
         });
-        await cluster.PutAsync(node, "old/2", "2");
+        await cluster.PutAsync(node, "old-2", "2");
         await Expect(rows.First).ToContainTextAsync("in doubt");
         await Expect(browser.Card("Changes")).ToContainTextAsync("The leader's clock disagreed");
         await browser.Page.UnrouteAllAsync(new() { Behavior = UnrouteBehavior.IgnoreErrors });
@@ -387,11 +425,11 @@ public sealed class BrowserTests
         await Expect(rows.First.Locator("ins")).ToHaveTextAsync("2");
         await browser.CheckLooksAsync("changes");
 
-        await Concurrently.RunAsync(60, i => cluster.PutAsync(node, $"hot/{i % 2}", "1"));
+        await Concurrently.RunAsync(60, i => cluster.PutAsync(node, $"hot-{i % 2}", "1"));
         await browser.FollowAsync("Changes");
-        await Expect(rows).ToContainTextAsync(["29 earlier repeats", "29 earlier repeats", "old/2"]);
+        await Expect(rows).ToContainTextAsync(["29 earlier repeats", "29 earlier repeats", "old-2"]);
         await browser.FollowAsync("29 earlier repeats");
-        await Expect(rows.Filter(new() { HasText = "hot/" })).ToHaveCountAsync(20);
+        await Expect(rows.Filter(new() { HasText = "hot-" })).ToHaveCountAsync(20);
     }
 
     [Fact]

@@ -2,7 +2,7 @@ using System.Text.RegularExpressions;
 
 namespace RaftStore.Integration.Differential;
 
-/// <summary>The commands of docs/cells.md copy a prefix from one cluster to another.</summary>
+/// <summary>The commands of docs/size-and-share-a-cluster.md copy a prefix from one cluster to another.</summary>
 public sealed class CellsGuideTests
 {
     [Fact]
@@ -49,7 +49,7 @@ public sealed class CellsGuideTests
     }
 
     private static string Section(string heading) =>
-        Repository.Read("docs/cells.md").Split("\n## ").Single(part => part.StartsWith(heading));
+        Repository.Read("docs/size-and-share-a-cluster.md").Split("\n### ").Single(part => part.StartsWith(heading));
 
     private static async Task FollowAsync(string text)
     {

@@ -3,7 +3,7 @@ using System.Text.RegularExpressions;
 
 namespace RaftStore.Integration.Helm;
 
-/// <summary>Installs the chart and operates it as <c>docs/kubernetes.md</c> says.</summary>
+/// <summary>Installs the chart and operates it as <c>docs/run-on-kubernetes.md</c> says.</summary>
 public sealed class ChartTests : IAsyncDisposable
 {
     private const string Chart = "deploy/helm/raftstore";
@@ -260,18 +260,10 @@ public sealed class ChartTests : IAsyncDisposable
         // The volumes grow, and no pod restarts.
         string pods = await GetAsync("pods", "{.items[*].metadata.uid}");
         Assert.Contains(
-            "docs/kubernetes-volumes.md",
+            "docs/run-on-kubernetes.md#enlarge-the-volumes",
             (await _kubernetes.TryRunAsync(HelmCommand("persistence.size=16Gi"))).Output
         );
-        await _kubernetes.RunAsync(
-            string.Concat(
-                Repository
-                    .Read("docs/kubernetes-volumes.md")
-                    .Split("```sh\n")
-                    .Skip(1)
-                    .Select(text => text.Split("```")[0])
-            )
-        );
+        await _kubernetes.RunAsync(Guide("Enlarge the volumes") + Guide("Enlarge the volumes", block: 1));
         Assert.Equal(pods, await GetAsync("pods", "{.items[*].metadata.uid}"));
 
         // A new pod rejoins with its DNS name, and its new volume has the new size.
@@ -460,7 +452,7 @@ public sealed class ChartTests : IAsyncDisposable
     /// <summary>A code block of a section of the guide.</summary>
     private static string Guide(string heading, int block = 0)
     {
-        string section = Repository.Read("docs/kubernetes.md").Split($"## {heading}\n")[1];
+        string section = Repository.Read("docs/run-on-kubernetes.md").Split($"## {heading}\n")[1];
         return Regex.Matches(section, @"(?s)```\w+\n(.*?)```")[block].Groups[1].Value;
     }
 

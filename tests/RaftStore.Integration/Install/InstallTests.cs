@@ -5,7 +5,7 @@ using RaftStore.Integration.Pods;
 namespace RaftStore.Integration.Install;
 
 /// <summary>
-/// Follows <c>docs/install.md</c> with the package in <c>dist</c>, on three Debian systems that have systemd and no
+/// Follows <c>docs/install-on-debian.md</c> with the package in <c>dist</c>, on three Debian systems that have systemd and no
 /// .NET.
 /// </summary>
 public sealed class InstallTests
@@ -71,7 +71,7 @@ public sealed class InstallTests
 
     private static async Task FollowPageAsync(Machine[] machines)
     {
-        string page = Repository.Read("docs/install.md");
+        string page = Repository.Read("docs/install-on-debian.md");
         MatchCollection steps = Regex.Matches(
             page,
             "\nOn (?<where>n1|every machine):\n\n```bash\n(?<script>.*?)```",

@@ -11,7 +11,7 @@ using static Microsoft.Playwright.Assertions;
 
 namespace RaftStore.Integration.Issuers;
 
-/// <summary>Real issuers, set up as <c>docs/issuers.md</c> says. The user web owns <c>shop/</c>.</summary>
+/// <summary>Real issuers, set up as <c>docs/log-in-without-a-password.md</c> says. The user web owns <c>shop/</c>.</summary>
 public sealed class IssuerTests(ITestOutputHelper output) : IDisposable
 {
     private const string Access = """

@@ -76,7 +76,7 @@ internal sealed class Store : ILauncher, IDisposable
     }
 
     /// <summary>
-    /// Loses all data, and restores a backup at the same addresses, as <c>docs/deployment.md</c> says.
+    /// Loses all data, and restores a backup at the same addresses, as <c>docs/proxies-and-pods.md</c> says.
     /// </summary>
     public async Task RestoreAsync(string backup)
     {

@@ -4,7 +4,7 @@ using System.Text.Json.Nodes;
 
 namespace RaftStore.Integration.Vault;
 
-/// <summary>Vault 2.0.1 moves from Consul 1.7.3 as <c>docs/from-consul.md</c> says.</summary>
+/// <summary>Vault 2.0.1 moves from Consul 1.7.3 as <c>docs/from-consul-or-zookeeper.md</c> says.</summary>
 public sealed class VaultTests : IDisposable
 {
     private readonly TempDirectory _directory = new();

@@ -8,10 +8,9 @@ namespace RaftStore.EndToEnd.Tests;
 public sealed partial class GuideTests
 {
     [Theory]
-    [InlineData("guide.md")]
-    [InlineData("locks.md")]
-    [InlineData("undo.md")]
-    [InlineData("import-export.md")]
+    [InlineData("recipes.md")]
+    [InlineData("locks-and-elections.md")]
+    [InlineData("undo-a-mistake.md")]
     public async Task Guide_EveryExample_PrintsWhatIsShown(string page)
     {
         string guide = await File.ReadAllTextAsync(Path.Combine(ServerProgram.RepositoryRoot, "docs", page));

@@ -27,7 +27,7 @@ public sealed class MachineReplacementTests : IDisposable
     private string _deadMemberTimeout = "5s";
 
     /// <summary>
-    /// The recipe of <c>docs/members.md</c>: the only gate is <c>/readyz</c>, and the only command is SIGTERM
+    /// The recipe of <c>docs/add-and-replace-nodes.md</c>: the only gate is <c>/readyz</c>, and the only command is SIGTERM
     /// (https://github.com/hashicorp/vault/issues/18004). A plus starts a machine in a zone, and a minus stops the
     /// old ones in its zones together. The grace period never ends, so every vote is handed over.
     /// </summary>

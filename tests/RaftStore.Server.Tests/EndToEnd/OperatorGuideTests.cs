@@ -8,13 +8,19 @@ public sealed class OperatorGuideTests
 {
     private const string StopNodes = "trap 'kill -9 $(cat n?.pid)' EXIT";
 
+    private static string TlsAndUsers => Read("three-nodes-with-tls", "users-roles-and-tokens");
+
     [Fact]
-    public Task TlsAndUsers_EveryExample_PrintsWhatIsShown() => FollowAsync("tls", "users");
+    public Task TlsAndUsers_EveryExample_PrintsWhatIsShown() => FollowAsync(TlsAndUsers);
 
     [Fact]
     [Trait("Category", "Extended")]
     public Task ReplaceRestoreAndRecover_WithTlsAndUsers_KeepTheKeys() =>
-        FollowAsync("tls", "users", "replace-node", "backups", "restore", "recover");
+        FollowAsync(
+            TlsAndUsers
+                + Read("add-and-replace-nodes", "back-up-and-restore")
+                + Section("recover-from-a-disaster", "Recover from the loss")
+        );
 
     [Fact]
     [Trait("Category", "Extended")]
@@ -49,7 +55,8 @@ public sealed class OperatorGuideTests
             """,
             "refused\nexit code 4\nnew"
         );
-        return GuideShell.FollowAsync(Read("tls", "users", "standby") + ada + lease + revival, StopNodes);
+        string standby = Section("recover-from-a-disaster", "Keep a standby");
+        return GuideShell.FollowAsync(TlsAndUsers + standby + ada + lease + revival, StopNodes);
     }
 
     [Fact]
@@ -65,14 +72,10 @@ public sealed class OperatorGuideTests
             until curl -s --cacert certs/ca.crt 'https://127.0.0.1:7443/readyz?verbose' | grep -qF '[-]data_corruption'; do sleep 1; done
             """;
         const string Get = "kvctl get greeting --endpoints https://127.0.0.1:7443 --consistency stale";
-        string recipe = Repository
-            .Read("docs/troubleshooting.md")
-            .Split("\n## ")
-            .Single(section => section.StartsWith("A node whose state differs"));
         string text =
-            Read("tls", "users")
+            TlsAndUsers
             + GuideShell.Example($"{Quarantine}\n{Get} 2>&1 | grep -o 'kvctl member replace'", "kvctl member replace")
-            + recipe
+            + Section("troubleshooting", "A node whose state differs")
             + GuideShell.Example($"until kvctl status >status.txt 2>&1; do sleep 1; done\n{Get}", "hello");
         return GuideShell.FollowAsync(text, StopNodes);
     }
@@ -83,7 +86,7 @@ public sealed class OperatorGuideTests
     {
         int port = Ports.NextBase();
         string text = Repository
-            .Read("docs/local-cluster.md")
+            .Read("docs/run-a-local-cluster.md")
             .Replace("scripts/cluster.sh", "kvctl cluster")
             .Replace(":7401", $":{port + 1}")
             .Replace(":7403", $":{port + 3}");
@@ -102,11 +105,14 @@ public sealed class OperatorGuideTests
     private static string Read(params string[] pages) =>
         string.Concat(pages.Select(page => Repository.Read($"docs/{page}.md")));
 
-    private static Task FollowAsync(params string[] pages)
+    private static string Section(string page, string heading) =>
+        Read(page).Split("\n## ").Single(section => section.StartsWith(heading));
+
+    private static Task FollowAsync(string pages)
     {
         // At the end, the first key must still exist, and the load generator must accept the same CA and login.
         string text =
-            Read(pages)
+            pages
             + GuideShell.Example(
                 "kvctl bench put --clients 2 --duration 5s --warmup 0 >bench.txt 2>&1\nkvctl get greeting",
                 "hello"

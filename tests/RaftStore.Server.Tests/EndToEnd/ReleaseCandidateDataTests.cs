@@ -7,7 +7,7 @@ using RaftStore.Kv;
 namespace RaftStore.EndToEnd.Tests;
 
 /// <summary>
-/// Every build must restore the snapshot files of 1.0.0-rc.1, and refuse its directories untouched (docs/upgrades.md).
+/// Every build must restore the snapshot files of 1.0.0-rc.1, and refuse its directories untouched (docs/upgrade-or-restart.md).
 /// </summary>
 /// <remarks>
 /// The archive is what <c>scripts/golden.sh</c> recorded for that version. The files beside it come from a node with

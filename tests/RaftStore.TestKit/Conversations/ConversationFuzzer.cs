@@ -6,7 +6,7 @@ namespace RaftStore.TestKit.Conversations;
 
 /// <summary>
 /// Holds random conversations with real nodes, in which clients stall and leave around the nodes' timeouts
-/// (docs/verification.md).
+/// (tests/VERIFICATION.md).
 /// </summary>
 /// <remarks>
 /// Independent choices would hardly ever hit a race of microseconds, or exhaust one kind of memory. So this is swarm

@@ -1,6 +1,6 @@
 {{- /* Rules that the schema cannot express with a helpful message. This file renders nothing. */}}
 {{- if eq .Values.insecure (not (empty .Values.tls.secretName)) }}
-{{- fail "Set either tls.secretName (a secret with tls.crt, tls.key and ca.crt) or insecure=true, but not both. See docs/kubernetes.md." }}
+{{- fail "Set either tls.secretName (a secret with tls.crt, tls.key and ca.crt) or insecure=true, but not both. See docs/run-on-kubernetes.md." }}
 {{- end }}
 
 {{- if ne (hasPrefix "/" .Values.backup.to) (not (empty .Values.backup.claimName)) }}
@@ -38,7 +38,7 @@
 {{- /* Kubernetes would refuse this too, but only after the scale-down job has removed members. */}}
 {{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "raftstore.name" .) | dig "metadata" "annotations" "raftstore/persistence" "" }}
 {{- if and $installed (ne $installed (include "raftstore.persistence" .)) }}
-{{- fail (printf "The StatefulSet has the persistence values %s, and Kubernetes cannot change them. Follow docs/kubernetes-volumes.md." $installed) }}
+{{- fail (printf "The StatefulSet has the persistence values %s, and Kubernetes cannot change them. Follow docs/run-on-kubernetes.md#enlarge-the-volumes." $installed) }}
 {{- end }}
 
 {{- /* A removed member's data directory can never join again, so a new pod must not get that volume. */}}

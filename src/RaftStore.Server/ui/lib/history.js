@@ -1,11 +1,18 @@
 // Finds moments, reads the log of changes, and reverts.
 import { read, request, sleep } from './api.js';
+import { toBase64Url } from './bytes.js';
+
+/** A whole key may be too long for a URL. */
+export const MAX_PREFIX_BYTES = 1024;
 
 const UNITS_MS = { ms: 1, s: 1e3, m: 6e4, h: 36e5, d: 864e5 };
 
 /** A page of the log examines 100,000 changes. One search covers a million, and then asks before it keeps the node busy any longer. */
 const MAX_PAGES = 10;
 const MAX_PAGE_REVISIONS = 1000;
+
+/** A deletion does not count as undone if more keys of its prefix have changed since. */
+const MAX_OTHER_CHANGES = 1000;
 
 /** A large revert can outlast several request timeouts. After this many attempts, the user decides whether to go on. */
 const MAX_ATTEMPTS = 10;
@@ -23,10 +30,10 @@ export async function findRevision(text) {
   return (await read('v1/revision', { at: Number.isNaN(when) ? text : new Date(when).toISOString() })).revision;
 }
 
-/** Keeps the newest revisions that fit in `limit` rows. Revisions with the same `rowOf` share a row. */
-function trimLog(log, { limit, rowOf }) {
+/** Keeps the newest revisions that fit in `limit` rows. `rowsOf` names the row of each revision in a list. */
+function trimLog(log, { limit, rowsOf }) {
   const seen = new Set();
-  const end = log.revisions.findIndex((one, i) => seen.add(rowOf(one)).size > limit || i === MAX_PAGES * MAX_PAGE_REVISIONS);
+  const end = rowsOf(log.revisions).findIndex((row, i) => seen.add(row).size > limit || i === MAX_PAGES * MAX_PAGE_REVISIONS);
   if (end < 0) return log;
   return { ...log, revisions: log.revisions.slice(0, end), next: log.revisions[end].revision };
 }
@@ -41,7 +48,7 @@ export async function readLog(query, rows) {
     log.head ??= Number(response.headers.get('RaftStore-Revision'));
     log.revisions.push(...page.revisions);
     Object.assign(log, { next: page.next, since: page.since });
-    if (!log.next || new Set(log.revisions.map(rows.rowOf)).size >= rows.limit) break;
+    if (!log.next || new Set(rows.rowsOf(log.revisions)).size >= rows.limit) break;
   }
   return trimLog(log, rows);
 }
@@ -63,6 +70,18 @@ export async function extendLog(log, query, rows) {
     return { revisions: [], since: log.next };
   });
   return { ...log, revisions: [...log.revisions, ...older.revisions], next: older.next, since: older.since };
+}
+
+/** True if the keys that a revision has deleted have their old values again, apart from those with a lease. `change` is an entry of the log. */
+export async function isUndone({ revision, puts, deletes, changes: [first], commonPrefix }) {
+  if (puts > 0 || first.type !== 'delete') return false;
+  const prefix64 = toBase64Url(atob(commonPrefix ?? first.key).slice(0, MAX_PREFIX_BYTES));
+  const page = await read('v1/diff', { prefix64, from: revision - 1, limit: MAX_OTHER_CHANGES, keys_only: true });
+
+  // A deleted key differs if it is missing, or was created again with another value.
+  const isLost = ({ before, after }) => before && !before.lease && (!after || after.createRevision > revision);
+  const isLeased = ({ before }) => before?.lease;
+  return !page.cursor && !page.changes.some(isLost) && page.changes.filter(isLeased).length < deletes;
 }
 
 /** Carries out a preview, and retries while the outcome is unknown. The preview keeps the idempotency key until the outcome is known, also for a later call.

@@ -1,17 +1,14 @@
 // Who changed what, and when; the undo of a revision, and the revert of a prefix.
 import { html, useState } from '../lib/preact.js';
-import { get } from '../lib/api.js';
+import { get, read } from '../lib/api.js';
 import { parseKey, showKey, toBase64Url } from '../lib/bytes.js';
 import { count, number } from '../lib/format.js';
-import { applyRevert } from '../lib/history.js';
+import { applyRevert, isUndone } from '../lib/history.js';
 import { link, useAction, usePoll } from '../lib/hooks.js';
 import { Card, Empty, Failure } from './components.js';
-import { Feed } from './feed.js';
+import { Feed, LARGE_DELETION_KEYS } from './feed.js';
 import { Differences, MomentForm } from './history.js';
 import { keyLink } from './usage.js';
-
-/** Among thousands of writes per second, the deletion of a prefix would leave the feed at once. So it gets a list of its own. */
-const LARGE_DELETION_KEYS = 10;
 
 export function Changes({ parameters: { prefix = '', until, to, undo, unfolded }, monitor }) {
   const bytes = parseKey(prefix);
@@ -48,6 +45,7 @@ function Revert({ prefix, to, undo, isReadOnly }) {
       setRefused(preview);
     }
   });
+  if (undo && previewError?.status === 412) return html`<${Overtaken} query=${query} undo=${undo} error=${previewError} />`;
   return done ? html`<${Reverted} prefix=${prefix} ...${done} />` : html`
     ${refused && html`
       <p class="notice warn" role="alert">
@@ -62,6 +60,16 @@ function Revert({ prefix, to, undo, isReadOnly }) {
         <${Feed} title="Changes to undo" note="Apart from keys with a lease" empty="No changes" prefix=${prefix} limit=${5}
           filter=${{ since: preview.to, until: undo ?? preview.revision }} />
       </div>`}`;
+}
+
+/** A key of the revision has changed since, so trying again cannot help. That later change may have been an undo. */
+function Overtaken({ query, undo, error }) {
+  const result = usePoll(async () => {
+    const { revisions } = await read('v1/changes', { ...query, since: undo - 1, until: undo, changes: 1 });
+    return revisions.length > 0 && isUndone(revisions[0]);
+  }, null);
+  if (result.data) return html`<p class="notice good" role="status"><b>Revision ${undo} has been undone.</b> Its keys have their old values again.</p>`;
+  return (result.data === false || result.error) && html`<${Failure} error=${error} />`;
 }
 
 function Preview({ prefix, revision, to, puts, deletes, leased, leasedKeys, isUndo, busy, isReadOnly, onConfirm }) {

@@ -2,31 +2,55 @@
 import { html, useRef, useState } from '../lib/preact.js';
 import { showKey, toBase64Url } from '../lib/bytes.js';
 import { count } from '../lib/format.js';
-import { extendLog, readLog, refreshLog } from '../lib/history.js';
+import { extendLog, isUndone, MAX_PREFIX_BYTES, readLog, refreshLog } from '../lib/history.js';
 import { link, repeat, useAction, useTask } from '../lib/hooks.js';
 import { Badge, Card, Empty, Failure } from './components.js';
 import { Author, Differences, DoubtNote, When } from './history.js';
 import { keyLink, parentOf } from './usage.js';
 
-/** A whole key may be too long for a URL. */
-const MAX_PREFIX_BYTES = 1024;
-
 /** A few edits by hand each keep their row. */
 const MAX_UNFOLDED = 3;
+
+/** A longer pause ends a run of writes. */
+const MAX_RUN_PAUSE_MS = 10_000;
+
+/** Among thousands of writes per second, the deletion of a prefix would leave the feed at once. So it gets a list of its own. */
+export const LARGE_DELETION_KEYS = 10;
+
+const nameOf = ({ changes: [first], commonPrefix }) => atob(commonPrefix ?? first.key);
 
 /** The same for revisions whose rows would differ only in number and time. */
 const likenessOf = ({ changes: [first], commonPrefix, puts, deletes, authorKind, author }) =>
   [first.type, first.key, commonPrefix, puts, deletes, authorKind, author].join();
 
-/** Lets the newest of many repeats stand for them all, even if other changes lie between them. */
-const fold = (revisions, rowOf) => [...Map.groupBy(revisions, rowOf).values()]
-  .flatMap(alike => alike.length > MAX_UNFOLDED ? { ...alike[0], repeats: alike.length - 1 } : alike)
-  .sort((a, b) => b.revision - a.revision);
+/** Names the row of each revision. One author's run of writes below one top-level prefix is one row, and so are repeats. Other changes may lie between. */
+function foldedRowsOf(revisions) {
+  const latest = new Map();
+  const runs = revisions.map(one => {
+    const top = nameOf(one).match(/^\/?[^/]+\//)?.[0];
+    if (one.deletes > 0 || !top) return null;
+    const writer = [one.authorKind, one.author, top].join();
+    const time = Date.parse(one.time);
+    const run = latest.get(writer)?.time - time <= MAX_RUN_PAUSE_MS ? latest.get(writer) : { row: one.revision, length: 0 };
+    latest.set(writer, Object.assign(run, { time, length: run.length + 1 }));
+    return run;
+  });
+  return revisions.map((one, i) => runs[i]?.length > MAX_UNFOLDED ? runs[i].row : likenessOf(one));
+}
+
+/** Makes one row of many revisions: a run if they differ, and otherwise the newest with the number of its repeats. */
+function summarize(group) {
+  if (group.length <= MAX_UNFOLDED) return group;
+  const areAlike = group.every(one => likenessOf(one) === likenessOf(group[0]));
+  return areAlike ? { ...group[0], repeats: group.length - 1 } : { ...group[0], run: group };
+}
+
+const fold = (revisions, rows) => [...Map.groupBy(revisions, (_, i) => rows[i]).values()].flatMap(summarize).sort((a, b) => b.revision - a.revision);
 
 /** Lists the revisions that match `filter`, which has parameters of /v1/changes. Unless it has an `until`, the list is live.
  * The list stands still while somebody points at it, has scrolled into it or has opened a diff, because a click must not hit another revision. */
 export function Feed({ title, note, empty, prefix, filter, limit, foldsRepeats }) {
-  const rows = { limit, rowOf: foldsRepeats ? likenessOf : one => one.revision };
+  const rows = { limit, rowsOf: foldsRepeats ? foldedRowsOf : revisions => revisions.map(one => one.revision) };
   const query = { prefix64: toBase64Url(prefix), changes: 1, ...filter };
   const [{ log, error: readError, isHeld }, setState] = useState({});
   const [isPaused, setIsPaused] = useState(false);
@@ -58,7 +82,8 @@ export function Feed({ title, note, empty, prefix, filter, limit, foldsRepeats }
       ${!log ? !readError && html`<${Empty}>Searching…<//>` : log.revisions.length === 0
         ? html`<${Empty}>${empty}${log.next && ` after revision ${log.next}`}.<//>` : html`
         <ol class="feed" ref=${list}>
-          ${fold(log.revisions, rows.rowOf).map(one => html`<${Revision} key=${one.revision} ...${one} onOpen=${() => setIsPaused(true)} />`)}
+          ${fold(log.revisions, rows.rowsOf(log.revisions)).map(one => html`
+            <${one.run ? Run : Revision} key=${one.revision} change=${one} onOpen=${() => setIsPaused(true)} />`)}
         </ol>
         <${DoubtNote} changes=${log.revisions} />`}
       ${log?.next ? html`<button disabled=${busy} onClick=${extend}>${busy ? 'Searching…' : `Older ${title.toLowerCase()}`}</button>`
@@ -66,10 +91,37 @@ export function Feed({ title, note, empty, prefix, filter, limit, foldsRepeats }
     <//>`;
 }
 
-function Revision({ revision, puts, deletes, changes: [first], commonPrefix, repeats, onOpen, ...change }) {
+function Run({ change }) {
+  const { run, revision } = change;
+  const oldest = run.at(-1).revision;
+  let prefix = nameOf(change).slice(0, MAX_PREFIX_BYTES);
+  for (const name of run.map(nameOf)) {
+    while (!name.startsWith(prefix)) prefix = parentOf(prefix);
+  }
+  return html`
+    <li>
+      <header>
+        <${Badge} tone="good">${count(run.reduce((sum, one) => sum + one.puts, 0), 'write')}<//>
+        <${Author} ...${change} /><span class="muted">revisions ${oldest} to ${revision}</span><${When} ...${change} />
+      </header>
+      <div class="summary">
+        <span class="grow"><a class="key" href=${keyLink(prefix, true)}>${showKey(prefix)}…</a></span>
+        <a href=${link('changes', { prefix: showKey(prefix), until: revision, unfolded: 1 })}>${count(run.length, 'revision')}</a>
+        <a href=${keyLink(prefix, true, oldest - 1)}>Before</a>
+        <a href=${link('changes', { prefix: showKey(prefix), to: oldest - 1 })}>Revert…</a>
+      </div>
+    </li>`;
+}
+
+function Revision({ change, onOpen }) {
+  const { revision, puts, deletes, changes: [first], repeats } = change;
   const [isOpen, setIsOpen] = useState(false);
+  const [wasUndone, setWasUndone] = useState(false);
+  useTask(signal => {
+    if (deletes >= LARGE_DELETION_KEYS && !wasUndone) repeat(async () => setWasUndone(await isUndone(change).catch(() => false)), 5000, signal);
+  }, [wasUndone]);
   const isOneKey = puts + deletes === 1;
-  const name = atob(commonPrefix ?? first.key);
+  const name = nameOf(change);
   const prefix = name.slice(0, MAX_PREFIX_BYTES);
   const toggle = () => {
     onOpen();
@@ -78,7 +130,8 @@ function Revision({ revision, puts, deletes, changes: [first], commonPrefix, rep
   return html`
     <li>
       <header>
-        ${deletes > 0 && html`<${Badge} tone="bad">${count(deletes, 'key')} ${first.type === 'expire' ? 'expired' : 'deleted'}<//>`}
+        ${deletes > 0 && html`<${Badge} tone=${wasUndone ? '' : 'bad'}>${count(deletes, 'key')} ${first.type === 'expire' ? 'expired' : 'deleted'}<//>`}
+        ${wasUndone && html`<${Badge} tone="good">undone<//>`}
         ${puts > 0 && html`<${Badge} tone="good">${count(puts, 'key')} written<//>`}
         <${Author} ...${change} /><span class="muted">revision ${revision}</span><${When} ...${change} />
       </header>
@@ -89,7 +142,7 @@ function Revision({ revision, puts, deletes, changes: [first], commonPrefix, rep
         ${repeats && html`<a href=${link('changes', { prefix: showKey(prefix), until: revision, unfolded: 1 })}>${count(repeats, 'earlier repeat')}</a>`}
         <button class="plain" aria-expanded=${isOpen} onClick=${toggle}>${isOpen ? 'Hide diff' : 'Diff'}</button>
         <a href=${isOneKey ? keyLink(prefix, false, revision - 1) : keyLink(prefix.endsWith('/') ? prefix : parentOf(prefix), true, revision - 1)}>Before</a>
-        <a href=${link('changes', { prefix: showKey(prefix), undo: revision })}>Undo…</a>
+        ${!wasUndone && html`<a href=${link('changes', { prefix: showKey(prefix), undo: revision })}>Undo…</a>`}
       </div>
       ${isOpen && html`<${Differences} prefix=${prefix} from=${revision - 1} to=${revision} />`}
     </li>`;

@@ -22,8 +22,9 @@ export const PLOTS = {
 
 export function Plot({ name, model: { members, self }, monitor }) {
   const { title, note, needsMetrics } = PLOTS[name];
+  const isYoung = !(monitor.samples.at(-1)?.at - monitor.samples[0]?.at >= MIN_SECONDS);
   return html`
-    <${Card} title=${title} note=${note}>
+    <${Card} title=${title} note=${isYoung ? `${note}, since you opened this page` : note}>
       ${needsMetrics && self?.metricsError?.status === 403 ? html`<${Empty}>${self.metricsError.message}<//>`
         : html`<${Chart} name=${name} members=${members} samples=${monitor.samples} />`}
     <//>`;

@@ -17,7 +17,7 @@ public sealed class FlagReferenceTests
 
         `raftstore` runs one node of a cluster.
         Give a setting as a flag, as an environment variable, or as a key without the dashes in `appsettings.json` next to the program.
-        Flags override the environment, which overrides the file. An [embedded server](../embedding.md) takes the same names in its options.
+        Flags override the environment, which overrides the file. An [embedded server](../tests-aspire-and-embedding.md#embed-a-node-in-your-program) takes the same names in its options.
 
         A DURATION is a whole number with `ms`, `s`, `m` or `h`. A SIZE is a whole number of bytes, or one with `KiB`, `MiB`, `GiB` or `TiB`.
 

@@ -225,6 +225,16 @@ public sealed class StatusCommandTests
         Assert.Contains("cut off from leader", ran.Text);
     }
 
+    // The leader counts a member as healthy until an election timeout after their last contact.
+    [Fact]
+    public async Task Status_MemberCampaignsButTheLeaderHasNotNoticed_IsNotHealthy()
+    {
+        using ScriptedServer two = Node("n2", "pre-candidate", null, applied: 98);
+        using ScriptedServer one = Node("n1", "leader", "n1", applied: 100, members: () => [("n2", two.Endpoint)]);
+
+        Assert.Contains("has no leader", (await Shell.RunAsync(one, "status", "-o", "json")).Text);
+    }
+
     [Fact]
     public async Task Status_NoNodeResponds_ExitsWith4AndNamesThem()
     {

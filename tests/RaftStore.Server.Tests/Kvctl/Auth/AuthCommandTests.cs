@@ -55,6 +55,16 @@ public sealed class AuthCommandTests : IDisposable
         Assert.False(peer.MatchesHostname("kv.example"));
     }
 
+    // Defect: every failure was reported as "it is a directory".
+    [Fact]
+    public async Task TlsInit_DamagedCa_NamesItsFile()
+    {
+        (await RunAsync("tls", "init", _home, "n1")).AssertOk();
+        await File.WriteAllTextAsync(Path.Combine(_home, "ca.crt"), "damaged");
+
+        (await RunAsync("tls", "init", _home, "n2")).AssertReports(2, "ca.crt or ");
+    }
+
     // Defect: kvctl crashed if the CA came from another tool and was less than an hour old, or if it had expired.
     [Theory]
     [InlineData(0, 0)]

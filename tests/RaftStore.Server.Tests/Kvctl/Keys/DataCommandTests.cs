@@ -10,6 +10,17 @@ public sealed class DataCommandTests
     private const string Written = """{"revision":7,"version":3}""";
 
     [Fact]
+    public async Task Incr_NegativeAmountAndTtl_SendsThemAndPrintsTheSum()
+    {
+        using var server = new ScriptedServer(Reply.Json(200, """{"revision":7,"value":-2}"""));
+
+        Shell.Ran ran = await Shell.RunAsync(server, "incr", "k", "--by", "-5", "--ttl", "1m");
+
+        ran.AssertExit(0, "-2\n", "");
+        Assert.Matches("""^{"amount":-5,"ttl":"(1m|60s|60000ms)"}$""", server.Requests[^1].BodyText);
+    }
+
+    [Fact]
     public async Task Get_NotOnATerminal_PrintsTheBytesAndNothingElse()
     {
         using var server = new ScriptedServer(Reply.Value("a\u001bb\n", 5));

@@ -10,7 +10,7 @@ namespace RaftStore.Server.Tests.Api;
 /// </summary>
 public sealed class ConsulRequestTests(OneNode node) : IClassFixture<OneNode>
 {
-    private const string Page = "docs/from-consul.md";
+    private const string Page = "docs/from-consul-or-zookeeper.md";
 
     // papi 1.1.2 (lib/client.js) puts a body into its error only if it is plain text below 80 characters.
     [Theory]

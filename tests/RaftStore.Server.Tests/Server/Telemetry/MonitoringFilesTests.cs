@@ -20,10 +20,10 @@ public sealed class MonitoringFilesTests
             alerts,
             Find("deploy/monitoring/alerts.test.yml", @"alertname: (\w+)\s+eval_time: \w+\s+exp_alerts:\s+- exp_labels")
         );
-        Assert.Equal(alerts, Find("docs/runbooks.md", @"\n## (\w+)"));
+        Assert.Equal(alerts, Find("docs/troubleshooting.md", @"\n### (RaftStore\w+)"));
         Assert.Equal(
             alerts.Select(alert => alert.ToLowerInvariant()),
-            Find("deploy/monitoring/alerts.yml", @"runbook_url: docs/runbooks\.md#(\w+)")
+            Find("deploy/monitoring/alerts.yml", @"runbook_url: docs/troubleshooting\.md#(\w+)")
         );
     }
 
@@ -47,7 +47,7 @@ public sealed class MonitoringFilesTests
             server
                 .Service<HealthService>()
                 .Checks.Select(check => $"`{check.Name}` | {check.Impact.Replace('-', ' ')}"),
-            Find("docs/health.md", @"\n\| (`\w+` \| [\w ]+) \|")
+            Find("docs/monitoring.md", @"\n\| (`\w+` \| [\w ]+) \|")
         );
     }
 

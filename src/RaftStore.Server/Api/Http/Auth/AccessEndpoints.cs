@@ -13,6 +13,7 @@ internal sealed class AccessEndpoints(
     AuthService auth,
     AccessService access,
     SignOnService signOn,
+    IssuerKeys keys,
     CommonHeaders common
 )
 {
@@ -30,7 +31,7 @@ internal sealed class AccessEndpoints(
             .MapGetAndHead(
                 "/v1/auth/issuers",
                 auth.Show(common, rules => new IssuerList(
-                    [.. rules.Issuers.Select(AccessJson.ToIssuerInfo)],
+                    [.. rules.Issuers.Select(issuer => AccessJson.ToIssuerInfo(issuer, keys.FailureOf(issuer.Name)))],
                     rules.Revision
                 ))
             )

@@ -30,8 +30,8 @@ internal static class AccessJson
             [.. rules.Issuers.Select(ToSettings)]
         );
 
-    public static IssuerInfo ToIssuerInfo(AuthIssuer issuer) =>
-        new(ToSettings(issuer), [.. issuer.Keys.Select(JwkSet.IdOf)]);
+    public static IssuerInfo ToIssuerInfo(AuthIssuer issuer, string? failure) =>
+        new(ToSettings(issuer), [.. issuer.Keys.Select(JwkSet.IdOf)], failure);
 
     /// <summary>
     /// Checks each record of a file by itself. Names need not be plain, because an export has those that were created
