@@ -120,6 +120,7 @@ public sealed class WineTests
         await shell.KvctlAsync("put", "saved", secret);
         await shell.KvctlAsync("snapshot", "save", "backup.snap");
         await shell.KvctlAsync("cluster", "wipe");
+        shell.Variables["KVCTL_ENDPOINTS"] = shell.UrlOf(1);
         shell.Write("data.key", RandomNumberGenerator.GetHexString(64));
         string peer = $"127.0.0.1:{shell.BasePort + 101}";
         string[] data = ["--data", "restored", "--data-key-file", "data.key"];
