@@ -122,7 +122,7 @@ write_deb() {
 write_nuget_packages() {
   quietly dotnet pack -p:PackageOutputPath="$dist/nuget" -p:ContinuousIntegrationBuild=true -p:ThirdPartyNotices="$work/THIRD-PARTY-NOTICES"
   quietly dotnet tool install RaftStore.Kvctl --version "$version" --source "$dist/nuget" --tool-path "$work/installed"
-  [[ $("$work/installed/kvctl" --version) == "$("$host/kvctl" --version)" ]] || die 1 "The .NET tool has another version than the native kvctl."
+  [[ $("$work/installed/kvctl" --version | cut -d + -f 1) == "$version" ]] || die 1 "The .NET tool has another version than the native kvctl."
 }
 
 write_checksums() (cd "$dist" && sha256sum -- *.* nuget/* >SHA256SUMS)

@@ -371,6 +371,8 @@ public sealed class BrowserTests
 
         await Expect(deletion).ToContainTextAsync("60 keys deletedundone");
         await Expect(deletion.GetByRole(AriaRole.Link, new() { Name = "Undo" })).ToHaveCountAsync(0);
+        await Expect(browser.Card("Changes").Locator(".feed > li"))
+            .ToContainTextAsync(["users/new", "60 keys written", "undone", "60 writes"]);
         await browser.CheckLooksAsync("story");
         await browser.Page.EvaluateAsync("hash => location.hash = hash", undo);
         await Expect(browser.Page.GetByRole(AriaRole.Status)).ToContainTextAsync("has been undone");

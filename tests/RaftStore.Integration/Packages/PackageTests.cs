@@ -163,7 +163,7 @@ public sealed class PackageTests
 
             await Programs.RunAsync([.. kvctl, "check", "--chaos", "kill", "--duration", "15s"]);
 
-            Assert.Matches(@"kill n\d", File.ReadAllText(workspace.PathOf("check-report.html")));
+            Assert.Matches(@"kill n\d", await File.ReadAllTextAsync(workspace.PathOf("check-report.html")));
         }
         finally
         {
@@ -213,8 +213,8 @@ public sealed class PackageTests
 
         string package = $"raftstore.client/{Workspace.Version}/raftstore.client.{Workspace.Version}.nupkg";
         Assert.Equal(
-            File.ReadAllBytes(Path.Combine(Workspace.Feed, $"RaftStore.Client.{Workspace.Version}.nupkg")),
-            File.ReadAllBytes(workspace.PathOf($".cache/{package}"))
+            await File.ReadAllBytesAsync(Path.Combine(Workspace.Feed, $"RaftStore.Client.{Workspace.Version}.nupkg")),
+            await File.ReadAllBytesAsync(workspace.PathOf($".cache/{package}"))
         );
 
         // Without the team's feed, the restore fails rather than take the stranger's package.
@@ -222,7 +222,7 @@ public sealed class PackageTests
         Directory.CreateDirectory(workspace.PathOf("empty"));
         workspace.Write(
             "nuget.config",
-            File.ReadAllText(workspace.PathOf("nuget.config")).Replace(Workspace.Feed, "empty")
+            (await File.ReadAllTextAsync(workspace.PathOf("nuget.config"))).Replace(Workspace.Feed, "empty")
         );
         Exception refusal = await Assert.ThrowsAnyAsync<Exception>(() => workspace.DotnetAsync("restore", "App"));
         Assert.Contains("NU1101", refusal.Message);
@@ -255,7 +255,10 @@ public sealed class PackageTests
             await Programs.RunAsync([ServerProgram.DotnetPath, "publish", copy.PathOf("src", program), .. options]);
 
             // The magic number of a 64-bit Mach-O file, and the number of the ARM64 architecture.
-            Assert.Equal("CFFAEDFE0C000001", Convert.ToHexString(File.ReadAllBytes(copy.PathOf("out", program))[..8]));
+            Assert.Equal(
+                "CFFAEDFE0C000001",
+                Convert.ToHexString((await File.ReadAllBytesAsync(copy.PathOf("out", program)))[..8])
+            );
         }
     }
 

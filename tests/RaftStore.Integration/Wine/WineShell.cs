@@ -92,7 +92,11 @@ internal sealed class WineShell : IAsyncDisposable
         }
 
         ProgramResult result = await ProgramResult.RunAsync(start);
-        return new ProgramResult(result.Code, File.ReadAllText($"{log}.out"), File.ReadAllText($"{log}.err"));
+        return new ProgramResult(
+            result.Code,
+            await File.ReadAllTextAsync($"{log}.out"),
+            await File.ReadAllTextAsync($"{log}.err")
+        );
     }
 
     public async ValueTask DisposeAsync()

@@ -45,7 +45,7 @@ public sealed class WineTests
         await shell.KvctlAsync("cluster", "down");
         await shell.KvctlAsync("cluster", "up");
 
-        Assert.Matches(@"kill n\d", File.ReadAllText(shell.PathOf("check-report.html")));
+        Assert.Matches(@"kill n\d", await File.ReadAllTextAsync(shell.PathOf("check-report.html")));
         foreach (int node in new[] { 2, 4 })
         {
             string[] fromItsOwnState = ["--endpoints", shell.UrlOf(node), "--consistency", "stale"];
@@ -65,7 +65,7 @@ public sealed class WineTests
             "taskkill",
             "/f",
             "/pid",
-            File.ReadAllText(shell.PathOf(".cluster/run/n3.pid")).Split(' ')[0]
+            (await File.ReadAllTextAsync(shell.PathOf(".cluster/run/n3.pid"))).Split(' ')[0]
         );
         await AssertFailsAsync("n3 still runs", "cluster", "wipe");
         shell.Variables["DATA_DIR"] = "a%OS%b";
@@ -135,7 +135,7 @@ public sealed class WineTests
             Assert.Equal(secret, await shell.KvctlAsync("get", "later"));
         });
 
-        Assert.Contains(secret, File.ReadAllText(shell.PathOf("backup.snap")));
+        Assert.Contains(secret, await File.ReadAllTextAsync(shell.PathOf("backup.snap")));
         Assert.All(Directory.GetFiles(shell.PathOf("restored"), "*", SearchOption.AllDirectories), file =>
             Assert.DoesNotContain(secret, File.ReadAllText(file))
         );

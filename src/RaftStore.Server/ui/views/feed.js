@@ -28,8 +28,11 @@ function foldedRowsOf(revisions) {
   const latest = new Map();
   const runs = revisions.map(one => {
     const top = nameOf(one).match(/^\/?[^/]+\//)?.[0];
-    if (one.deletes > 0 || !top) return null;
     const writer = [one.authorKind, one.author, top].join();
+
+    // The writes before and after a deletion are two stories.
+    if (one.deletes > 0) latest.delete(writer);
+    if (one.deletes > 0 || !top) return null;
     const time = Date.parse(one.time);
     const run = latest.get(writer)?.time - time <= MAX_RUN_PAUSE_MS ? latest.get(writer) : { row: one.revision, length: 0 };
     latest.set(writer, Object.assign(run, { time, length: run.length + 1 }));
