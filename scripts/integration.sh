@@ -8,7 +8,8 @@
 #
 # --release checks a release, and publishes nothing. It builds every artifact,
 # and runs the default suites on the programs from the Debian package. A skipped
-# suite counts as failed. It needs root and Debian 12.
+# suite counts as failed. It needs root and Debian 12. To save time, Simulator and
+# Backups run beside the other suites, and their output comes last.
 #
 #   --soak     adds the suites that run only if named, which take three hours
 #   --resume   leaves out the suites that the last check passed on this commit
@@ -115,21 +116,20 @@ trap 'exit 130' INT
 
 # A suite's name, whether it runs by default or only if named, who may run it, and its steps. Each step is a function below.
 readonly SUITES='
+Simulator     default  anyone  run_simulator
 Release       default  anyone  build_release
 Install       default  root    need_release need_debian_image test_suite
 Processes     default  anyone  need_package_tools test_processes
-Simulator     default  anyone  run_simulator
-Mutants       default  anyone  run_mutants
 Native        default  anyone  need_native test_clusters
 Extended      default  anyone  need_native need_extended_tools test_extended
 Backups       default  anyone  need_s3 test_suite
-Consumers     default  anyone  need_consumers test_suite
-Dashboard     default  anyone  need_chromium test_suite
 Differential  default  anyone  need_etcd test_suite
-Failover      default  anyone  need_etcd test_suite
+Dashboard     default  anyone  need_chromium test_suite
+Consumers     default  anyone  need_consumers test_suite
 Helm          default  root    need_etcd need_kubernetes need_helm need_pod_tools test_suite
 Issuers       default  anyone  need_etcd need_kubernetes need_vault need_oidc_provider need_chromium test_suite
 Kubernetes    default  anyone  need_etcd need_kubernetes test_suite
+Failover      default  anyone  need_etcd test_suite
 Monitoring    default  anyone  need_prometheus test_suite
 Packages      default  anyone  need_nuget_packages test_suite
 Pods          default  root    need_etcd need_pod_tools test_suite
@@ -137,6 +137,7 @@ Site          default  anyone  build_site
 Upgrade       default  anyone  need_next_version test_suite
 Vault         default  anyone  need_vault test_suite
 Wine          default  root    need_nuget_packages need_wine test_suite
+Mutants       default  anyone  run_mutants
 Analyzers     default  anyone  run_analyzers
 Conversations named    anyone  need_native test_suite
 Costs         named    anyone  need_native test_suite
@@ -144,6 +145,9 @@ Fleet         named    anyone  need_native test_suite
 Hostile       named    root    need_native test_suite
 Stability     named    anyone  need_native test_suite
 Zones         named    root    need_wirefilter test_suite'
+
+# These run beside the other suites of a release check. The simulator takes only the CPU time that is left over, and Backups mostly waits.
+readonly BACKGROUND_SUITES='Simulator|Backups'
 
 readonly KUBERNETES_VERSION=1.34.3 HELM_VERSION=4.2.0
 tools=$BUILD_DIR/tools results=$BUILD_DIR/integration
@@ -299,7 +303,7 @@ build_release() {
 }
 
 build_site() { scripts/docs.sh; }
-run_simulator() { scripts/simulate.sh --seeds "${SEEDS:-2000}"; }
+run_simulator() { nice -n 19 scripts/simulate.sh --seeds "${SEEDS:-2000}"; }
 run_mutants() { scripts/mutants.sh; }
 run_analyzers() { Strict=all with_build_lock dotnet_build RaftStore.sln -clp:NoSummary; }
 
@@ -379,6 +383,7 @@ run_suite() {
   fi
 
   say $'\n'"=== $suite ==="
+  rm -f "$results/$suite.trx"
   set +e
   (
     set -e
@@ -395,6 +400,20 @@ run_suite() {
   ((code == 0)) || result=FAILED
   printf -v time '%d:%02d' $(((SECONDS - started) / 60)) $(((SECONDS - started) % 60))
   add_row "$suite" "$passed" "$failed" "$skipped" "$time" "$result"
+}
+
+# Starts suite $1 in a process group of its own, so that all of its processes can be ended with this script.
+start_in_background() {
+  say "$1 runs in the background. Its output goes to $results/$1.log."
+  set -m
+  run_suite "$1" </dev/null >"$results/$1.log" 2>&1 &
+  set +m
+  background_suites+=("$1")
+}
+
+stop_background_suites() {
+  local group
+  for group in $(jobs -pr); do kill -- "-$group"; done
 }
 
 add_row() { printf '%-13s %7s %7s %8s %8s  %s\n' "$@" >>"$results/table.txt"; }
@@ -441,21 +460,32 @@ project=tests/RaftStore.Integration
 [[ ! ${suites[*]} =~ Processes|Native|Extended|Wine ]] || project=RaftStore.sln
 with_build_lock dotnet_build "$project" -c Release >&2
 
+background_suites=()
+trap stop_background_suites EXIT
 for suite in "${suites[@]}"; do
   if $resumes && grep -q "^$suite " "$results/table.txt"; then
     say "$suite has passed already."
+  elif $is_release && [[ $suite =~ $BACKGROUND_SUITES ]]; then
+    start_in_background "$suite"
   else
-    rm -f "$results/$suite.trx"
     run_suite "$suite"
   fi
   if $is_release && [[ $suite == Release ]]; then
-    [[ -f dist/SHA256SUMS ]] || break
+    [[ -f dist/SHA256SUMS ]] || die 1 "No release was built, so there is nothing to check."
     use_packaged_programs
   fi
 done
 
+[[ -z $(jobs -pr) ]] || say "Waiting for the suites in the background …"
+wait
+for suite in "${background_suites[@]}"; do cat "$results/$suite.log"; done
+
 echo
 for suite in "${suites[@]}"; do [[ ! -f $results/$suite.trx ]] || print_failed_tests "$results/$suite.trx"; done
 cat "$results/table.txt"
+echo "This run took $((SECONDS / 60)) minutes."
+for suite in "${suites[@]}"; do
+  grep -q "^$suite " "$results/table.txt" || die 1 "$suite ended without a result."
+done
 if grep -q 'FAILED$' "$results/table.txt"; then exit 1; fi
 if $is_release && grep -q 'skipped: ' "$results/table.txt"; then exit 1; fi

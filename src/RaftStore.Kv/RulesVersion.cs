@@ -19,7 +19,7 @@ public enum RulesVersion
     /// </summary>
     OldestRestorable = 16,
 
-    /// <summary>The oldest version that this build runs. Data directories of older versions are refused.</summary>
+    /// <summary>The version of 1.0.0-rc.2, the oldest that this build runs. Older directories are refused.</summary>
     Oldest = 19,
 
     /// <summary>The newest version that this build supports.</summary>

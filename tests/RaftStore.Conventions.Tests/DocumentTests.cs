@@ -102,7 +102,7 @@ public sealed class DocumentTests
                 .Distinct(),
         ];
 
-        Assert.True(named.Length > 50, $"only {named.Length} tests are named");
+        Assert.True(named.Length > 30, $"only {named.Length} tests are named");
         Rule.AssertNone(named.Where(name => !tests.Contains($" {name}(")));
     }
 

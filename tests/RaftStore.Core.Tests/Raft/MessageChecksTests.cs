@@ -77,7 +77,7 @@ public sealed class MessageChecksTests
         Assert.Empty(node.Writes);
     }
 
-    // Catalogue I8 from the other side: a message that would replace a committed entry.
+    // A message that would replace a committed entry.
     [Fact]
     public void Step_ConflictWithCommittedEntry_DroppedAndCounted()
     {

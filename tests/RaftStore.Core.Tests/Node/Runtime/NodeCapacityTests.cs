@@ -8,7 +8,7 @@ using RaftStore.Simulation.Clients;
 
 namespace RaftStore.Node.Tests.Runtime;
 
-/// <summary>Full disks and little memory: who leads then, and how to recover (catalogue 88).</summary>
+/// <summary>Full disks and little memory: who leads then, and how to recover.</summary>
 public sealed class NodeCapacityTests
 {
     [Fact]

@@ -200,7 +200,7 @@ public sealed class AgreementTests
         Assert.InRange(cluster.MessagesSent - before, 300, 650);
     }
 
-    // Catalogue 12: a non-member is ignored, whatever it says.
+    // A non-member is ignored, whatever it says.
     [Fact]
     public void NonMember_HighTerm_ChangesNothing()
     {

@@ -234,7 +234,7 @@ public sealed class PersistenceTests
         Assert.Subset(cluster[1].Commands.ToHashSet(), acknowledged);
     }
 
-    // Catalogue 2: it voted, and a power cut lost the write; nobody may have heard of the vote.
+    // It voted, and a power cut lost the write; nobody may have heard of the vote.
     [Fact]
     public void Vote_CrashAtAnyMoment_NoSecondVoteInTerm()
     {

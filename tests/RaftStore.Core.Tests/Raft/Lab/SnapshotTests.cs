@@ -66,7 +66,7 @@ public sealed class SnapshotTests
         }
     }
 
-    // Catalogue 34: the leader that was sending the snapshot is gone.
+    // The leader that was sending the snapshot is gone.
     [Fact]
     public void SnapshotInstall_NewLeaderMidway_FollowerStillCatchesUp()
     {

@@ -47,7 +47,7 @@ public sealed class DurabilityTrackerTests
     public void Persisted_UnknownToken_Throws() =>
         Assert.Throws<RaftInvariantException>(() => new DurabilityTracker(0).Persisted(new PersistToken(1), nowMs: 0));
 
-    // Catalogue 9: entry 5 of term 1 is being written, an entry of term 3 replaces it, and then the first write
+    // Entry 5 of term 1 is being written, an entry of term 3 replaces it, and then the first write
     // completes.
     [Fact]
     public void Persisted_EntryReplacedMeanwhile_NewEntryIsNotDurable()

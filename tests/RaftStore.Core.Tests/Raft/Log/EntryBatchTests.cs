@@ -179,7 +179,6 @@ public sealed class EntryBatchTests
         Assert.NotNull(error);
     }
 
-    // Catalogue 52.
     [Fact]
     public void TryDecode_LargestIndex_Refused()
     {

@@ -52,7 +52,7 @@ public sealed class CheckQuorumTests
         Assert.Equal(RaftRole.Leader, node.Raft.Role);
     }
 
-    // Catalogue 3, and the mutant "vote cleared at same-term step-down".
+    // The mutant "vote cleared at same-term step-down".
     [Fact]
     public void StepDown_SameTerm_KeepsVote()
     {
@@ -76,7 +76,7 @@ public sealed class CheckQuorumTests
         Assert.Equal(RaftRole.Follower, node.Raft.Role);
     }
 
-    // Catalogue 15: it hears nobody, but everybody hears it.
+    // It hears nobody, but everybody hears it.
     [Fact]
     public void Leader_HearsNobody_StepsDownAndIsReplaced()
     {
@@ -103,7 +103,7 @@ public sealed class CheckQuorumTests
         Assert.Equal(RaftRole.Leader, node.Raft.Role);
     }
 
-    // Catalogue 19: its network works, but its disk does not.
+    // Its network works, but its disk does not.
     [Fact]
     public void Leader_DiskHangs_IsReplacedWithinTwoElectionTimeouts()
     {

@@ -98,7 +98,7 @@ public sealed class Figure2AllServersTests
         node.Propose("a");
         node.Sync();
 
-        // Catalogue 4: from an earlier term of this same node, with the same indexes.
+        // From an earlier term of this same node, with the same indexes.
         node.Step(new AppendEntriesResponse(N2, N1, 3, true, 1, 2, EntryId.Zero));
         node.Step(new AppendEntriesResponse(N3, N1, 3, true, 1, 2, EntryId.Zero));
         node.Step(new VoteResponse(N2, N1, 3, true));

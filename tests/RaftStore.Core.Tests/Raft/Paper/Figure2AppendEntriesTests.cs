@@ -79,7 +79,7 @@ public sealed class Figure2AppendEntriesTests
         Assert.Equal(2, node.Raft.DurableIndex);
     }
 
-    // Catalogue 5: "if an existing entry conflicts": without a conflict nothing is deleted, however short the message
+    // "if an existing entry conflicts": without a conflict nothing is deleted, however short the message
     // is.
     [Fact]
     public void Step3_LateMessageWithOldPrefix_SuffixStays()

@@ -21,7 +21,7 @@ public sealed class Figure2CandidateTests
         Assert.All(requests, request => Assert.Equal((2L, new EntryId(2, 1)), (request.Term, request.LastLog)));
     }
 
-    // Catalogue 2 and 10: nobody hears of the term and the vote before they are on disk.
+    // Nobody hears of the term and the vote before they are on disk.
     [Fact]
     public void OnConversion_OwnVoteNotDurable_SendsNothingAndCountsNothing()
     {
@@ -79,7 +79,7 @@ public sealed class Figure2CandidateTests
 
         Assert.Equal((RaftRole.Follower, N2), (node.Raft.Role, node.Raft.Leader));
 
-        // Catalogue 3: the vote of this term stays given.
+        // The vote of this term stays given.
         Assert.False(node.StepFor<VoteResponse>(new VoteRequest(N3, N1, 1, EntryId.Zero)).VoteGranted);
     }
 

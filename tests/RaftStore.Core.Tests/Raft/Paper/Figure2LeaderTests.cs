@@ -172,7 +172,7 @@ public sealed class Figure2LeaderTests
         Assert.Equal(3, node.Raft.CommitIndex);
     }
 
-    // Catalogue 7, and the mutant "quorum off by one at even sizes".
+    // The mutant "quorum off by one at even sizes".
     [Theory]
     [InlineData(1, 0)]
     [InlineData(2, 1)]
@@ -196,7 +196,7 @@ public sealed class Figure2LeaderTests
         Assert.Equal(2, node.Raft.CommitIndex);
     }
 
-    // Catalogue 8, and the mutant "cluster of one acknowledging before the sync".
+    // The mutant "cluster of one acknowledging before the sync".
     [Fact]
     public void Commit_ClusterOfOne_WaitsForItsDisk()
     {

@@ -63,7 +63,7 @@ public sealed class Figure2RequestVoteTests
         Assert.Empty(node.Writes);
     }
 
-    // Catalogue 2 and the mutant "vote sent before it is durable".
+    // The mutant "vote sent before it is durable".
     [Fact]
     public void Results_GrantedVote_SentOnlyOnceDurable()
     {

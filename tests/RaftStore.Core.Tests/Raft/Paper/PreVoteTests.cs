@@ -180,7 +180,7 @@ public sealed class PreVoteTests
         Assert.True(node.Only<VoteResponse>().VoteGranted);
     }
 
-    // Catalogue 16: however long it was away, it returns in the term it left.
+    // However long it was away, it returns in the term it left.
     [Fact]
     public void Node_BackAfterLongIsolation_DisturbsNobody()
     {
@@ -199,7 +199,6 @@ public sealed class PreVoteTests
         Assert.Equal(leader.Id, away.Raft!.Leader);
     }
 
-    // Catalogue 13.
     [Fact]
     public void Follower_CutOffFromLeaderOnly_DisturbsNobody()
     {
@@ -220,7 +219,7 @@ public sealed class PreVoteTests
         Assert.Equal(term, cluster.HighestTerm);
     }
 
-    // Catalogue 14: three nodes see each other, 4 sees only 2, and 5 only 3.
+    // Three nodes see each other, 4 sees only 2, and 5 only 3.
     [Fact]
     public void Cluster_PartialMesh_KeepsOneLeader()
     {

@@ -325,7 +325,7 @@ public sealed class ReadIndexTests
         Assert.Equal(-1, node.StepFor<ReadIndexResponse>(new ReadIndexRequest(N3, N1, 1, new ReadId(1))).Index);
     }
 
-    // Catalogue 61 and 68: an old leader that was paused must not serve reads from memory.
+    // An old leader that was paused must not serve reads from memory.
     [Fact]
     public void Leader_PausedDuringElection_ConfirmsNothing()
     {

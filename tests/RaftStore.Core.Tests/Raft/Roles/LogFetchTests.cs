@@ -6,7 +6,7 @@ using static RaftStore.Raft.Tests.Cluster.Driver;
 namespace RaftStore.Raft.Tests.Roles;
 
 /// <summary>
-/// Followers that need entries older than those in memory are served from the log on disk. Catalogue 83.
+/// Followers that need entries older than those in memory are served from the log on disk.
 /// </summary>
 public sealed class LogFetchTests
 {

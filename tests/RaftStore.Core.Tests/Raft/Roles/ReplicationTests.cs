@@ -120,7 +120,7 @@ public sealed class ReplicationTests
         Assert.Equal(1, node.Raft.LastEntry.Index);
     }
 
-    // Catalogue 80: without a quorum, uncommitted bytes are limited, and the counter returns to 0.
+    // Without a quorum, uncommitted bytes are limited, and the counter returns to 0.
     [Fact]
     public void Propose_TooMuchUnapplied_RefusedUntilApplied()
     {

@@ -6,7 +6,7 @@ using static RaftStore.Raft.Tests.Cluster.Driver;
 
 namespace RaftStore.Raft.Tests.Roles;
 
-/// <summary>Thesis chapter 5: a leader whose follower needs a snapshot. Catalogue 20 and 31 to 34.</summary>
+/// <summary>Thesis chapter 5: a leader whose follower needs a snapshot.</summary>
 public sealed class SnapshotSendingTests
 {
     [Fact]
@@ -124,7 +124,7 @@ public sealed class SnapshotSendingTests
         Assert.True(isSent, "the follower never gets the entry after the snapshot");
     }
 
-    // Catalogue 20: the log was purged during the transfer, so the follower needs another snapshot.
+    // The log was purged during the transfer, so the follower needs another snapshot.
     [Fact]
     public void Leader_LogPurgedPastSnapshot_RequestsAnother()
     {

@@ -6,7 +6,7 @@ using static RaftStore.Raft.Tests.Cluster.Driver;
 
 namespace RaftStore.Raft.Tests.Roles;
 
-/// <summary>Thesis chapter 5: installing snapshots, and the log after them. Catalogue 31 to 34 and 37.</summary>
+/// <summary>Thesis chapter 5: installing snapshots, and the log after them.</summary>
 public sealed class SnapshotTests
 {
     [Fact]
@@ -23,7 +23,6 @@ public sealed class SnapshotTests
         Assert.Equal(RaftRole.Follower, node.Raft.Role);
     }
 
-    // Catalogue 31.
     [Fact]
     public void Follower_ChunkOfStaleSnapshot_ReportsItAsInstalled()
     {
@@ -35,7 +34,7 @@ public sealed class SnapshotTests
         Assert.Empty(node.Chunks);
     }
 
-    // Catalogue 31 and 33, and the mutant "snapshot loaded without an index check".
+    // The mutant "snapshot loaded without an index check".
     [Fact]
     public void InstallSnapshot_NotNewerThanCommitIndex_ChangesNothing()
     {
@@ -76,7 +75,7 @@ public sealed class SnapshotTests
         Assert.Equal(100, node.Only<InstallSnapshotResponse>().NextOffsetBytes);
     }
 
-    // Catalogue 32, and the mutant "conflicting tail kept under a snapshot".
+    // The mutant "conflicting tail kept under a snapshot".
     [Fact]
     public void InstallSnapshot_ConflictingEntry_DiscardsLog()
     {
@@ -108,7 +107,7 @@ public sealed class SnapshotTests
         Assert.Equal([5L, 6L], node.Applied.Select(batch => batch.LastIndex));
     }
 
-    // Catalogue 9 once more: an outstanding write belongs to the discarded log.
+    // An outstanding write belongs to the discarded log.
     [Fact]
     public void InstallSnapshot_WriteOutstanding_LateCompletionDoesNotCount()
     {
@@ -164,7 +163,7 @@ public sealed class SnapshotTests
         Assert.Equal(9_000, node.Applied[0].ClusterTimeMs);
     }
 
-    // Catalogue 37, and the mutant "purged prevLog taken as a conflict".
+    // The mutant "purged prevLog taken as a conflict".
     [Fact]
     public void AppendEntries_PrevLogInSnapshot_Matches()
     {

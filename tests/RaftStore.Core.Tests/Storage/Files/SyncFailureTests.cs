@@ -7,7 +7,7 @@ using RaftStore.TestKit.Processes;
 namespace RaftStore.Storage.Tests.Files;
 
 /// <summary>
-/// Real failures of real system calls: we must see the errors that the base class library hides (catalogue 46).
+/// Real failures of real system calls: we must see the errors that the base class library hides.
 /// </summary>
 [Trait("Category", "Extended")]
 public sealed class SyncFailureTests : IDisposable

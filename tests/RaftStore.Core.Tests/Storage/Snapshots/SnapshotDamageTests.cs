@@ -7,7 +7,7 @@ using RaftStore.Storage.Tests.Files;
 
 namespace RaftStore.Storage.Tests.Snapshots;
 
-/// <summary>Crashes, cuts, flipped bits and bad chunks (catalogue 31 to 35 and 42).</summary>
+/// <summary>Crashes, cuts, flipped bits and bad chunks.</summary>
 public sealed class SnapshotDamageTests
 {
     private const string Dir = SnapshotStoreTests.Directory;

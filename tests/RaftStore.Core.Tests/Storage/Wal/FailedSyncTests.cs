@@ -7,7 +7,7 @@ namespace RaftStore.Storage.Tests.Wal;
 
 /// <summary>
 /// A sync fails and the process ends. The next process reads data from memory that counts as written but is not on the
-/// disk (catalogue 82).
+/// disk.
 /// </summary>
 public sealed class FailedSyncTests
 {

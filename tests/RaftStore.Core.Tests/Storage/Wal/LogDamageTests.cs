@@ -7,7 +7,7 @@ using RaftStore.Storage.Wal;
 
 namespace RaftStore.Storage.Tests.Wal;
 
-/// <summary>Cuts and flipped bits at every byte of a small log (catalogue 41 to 44, 49, 52).</summary>
+/// <summary>Cuts and flipped bits at every byte of a small log.</summary>
 public sealed class LogDamageTests
 {
     private const string Segment1 = "wal/0000000000000001.wal";
