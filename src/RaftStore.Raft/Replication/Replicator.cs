@@ -363,8 +363,12 @@ internal sealed class Replicator
                 follower.BecomeProbe(follower.NextIndex);
                 break;
             case ProgressState.Replicate:
-                // Probe after the last entry that the follower acknowledged.
-                follower.BecomeProbe(follower.MatchIndex + 1);
+                // Probe after the last entry that the follower has acknowledged or applied. It may have acknowledged
+                // nothing to this leader, and a probe from the log's beginning would end in a needless snapshot.
+                ProbeNotAfter(
+                    follower,
+                    new EntryId(Math.Max(follower.MatchIndex, follower.AppliedIndex), long.MaxValue)
+                );
                 break;
             case ProgressState.Snapshot:
                 // Start the probe at the higher of two indexes: the snapshot's last index and the follower's applied

@@ -187,6 +187,12 @@ internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
                 : acceptor.Admit(request, response, Transport!, from.Address);
         });
 
+    /// <summary>Does what <c>kvctl member update</c> does.</summary>
+    public void MoveMember(NodeId member, string peer, string client) =>
+        Start(async () =>
+            await _members.MoveAsync(new(default, RequiredPermission.Members), member, peer, client, force: false)
+        );
+
     /// <summary>Handles a request for a new member. The task never completes if this process ends first.</summary>
     public Task<MemberChangeOutcome> AddMemberAsync(AddMemberRequest request, NodeId replaces)
     {

@@ -14,6 +14,9 @@ internal sealed class DeploymentScenario(SimulatedWorld world)
 {
     private const long FaultyMs = 30_000;
 
+    /// <summary>How long the operator lets the cluster settle by itself, in microseconds.</summary>
+    private const long OperatorDelayUs = 30_000_000;
+
     private readonly DeployedCluster _cluster = new(world);
 
     private DeploymentInvariants Rules => _cluster.Rules;
@@ -51,6 +54,7 @@ internal sealed class DeploymentScenario(SimulatedWorld world)
         {
             _cluster.Nodes.Where(node => node.IsCopy).ToList().ForEach(copy => _cluster.Remove(copy));
             world.Heal();
+            world.Events.After(OperatorDelayUs, AnnounceUnheardMoves);
             world.Settle(FindPending);
         }
 
@@ -62,6 +66,27 @@ internal sealed class DeploymentScenario(SimulatedWorld world)
 
         Rules.CheckWrites(_cluster.Originals[0], Rules.AcknowledgedCount);
         world.Coverage.Hit("deployment settled after its operator's mistakes");
+    }
+
+    /// <summary>
+    /// A node that has moved tells the leader. But if the leader joined while the node was away, neither can dial the
+    /// other. That is a known issue, and the operator must give the leader the address.
+    /// </summary>
+    private void AnnounceUnheardMoves()
+    {
+        if (world.Leader is not { Deployed.Process: { } process } leader)
+        {
+            return;
+        }
+
+        foreach (DeployedNode node in _cluster.Originals)
+        {
+            if (node.Machine.Replica?.Status.Configuration.IsMember(leader.Id) == false)
+            {
+                world.Trace.Print($"an operator tells {leader.Id} the address of {node}");
+                process.MoveMember(node.Machine.Id, node.Address, node.ClientAddress);
+            }
+        }
     }
 
     private string FindPending() => Rules.Exclusion is null ? Rules.FindUnsettled() : "";

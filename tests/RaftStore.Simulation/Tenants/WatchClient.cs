@@ -194,6 +194,13 @@ internal sealed class WatchClient(ClientContext context, ServiceClient client, s
         {
             // A snapshot lacks the changes of its oldest revision.
             long oldest = context.Reference.View.WatchableRevision + 1;
+            if (resumeAt > oldest && IsTooLarge(watch, resumeAt - 1, host))
+            {
+                // Only that one revision may be left out.
+                Advance(watch, resumeAt - 2, [], host);
+                oldest = resumeAt;
+            }
+
             SimAssert.That(
                 resumeAt <= oldest && resumeAt > watch.Revision + 1,
                 $"{host.Id} tells a watch at revision {watch.Revision} to resume at {resumeAt}, but history begins at {oldest}"
@@ -204,14 +211,21 @@ internal sealed class WatchClient(ClientContext context, ServiceClient client, s
         }
     }
 
-    /// <summary>Checks that the events are all of the watch's changes up to a revision.</summary>
-    private void Advance(Watch watch, long upTo, List<Event> events, SimulatedHost host)
+    /// <summary>True if the watch's changes of a revision can never fit into the node's memory.</summary>
+    private bool IsTooLarge(Watch watch, long revision, SimulatedHost host)
+    {
+        WatchedChange[] changes = ChangesOf(watch, revision - 1, revision);
+        long bytes = changes.Sum(change => (watch.Request.PrevKv ? change : change with { Previous = null }).Bytes);
+        return WatchedChange.MemoryOf(changes.Length, bytes) > host.Budget.Transfers.MaxPermitBytes;
+    }
+
+    private WatchedChange[] ChangesOf(Watch watch, long after, long upTo)
     {
         KvRange keys = KvRange.Between(watch.Request.Key, watch.Request.RangeEnd);
-        WatchedChange[] expected =
+        return
         [
             .. context
-                .Reference.Changes(watch.Revision, upTo)
+                .Reference.Changes(after, upTo)
                 .Where(change =>
                     keys.Contains(change.Item.Key.Span)
                     && watch.Request.Filters?.Contains(
@@ -219,6 +233,12 @@ internal sealed class WatchClient(ClientContext context, ServiceClient client, s
                     ) != true
                 ),
         ];
+    }
+
+    /// <summary>Checks that the events are all of the watch's changes up to a revision.</summary>
+    private void Advance(Watch watch, long upTo, List<Event> events, SimulatedHost host)
+    {
+        WatchedChange[] expected = ChangesOf(watch, watch.Revision, upTo);
 
         // At or below the compacted revision, the previous value of a key may no longer be available.
         bool areSame =

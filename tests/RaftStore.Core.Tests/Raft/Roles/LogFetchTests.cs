@@ -45,6 +45,22 @@ public sealed class LogFetchTests
         Assert.All(node.LogFetchRequests, request => Assert.True(request.UpTo <= node.Raft.AppliedIndex));
     }
 
+    // Defect: the leader probed from the log's beginning, and sent a snapshot if that was purged. Found by seed 849.
+    [Fact]
+    public void Follower_HasAppliedButAcknowledgedNothing_ContinuesThereAfterAReconnect()
+    {
+        Driver node = LeaderWithItsLogOnDisk(1, 1, 1);
+        EntryId applied = node.Raft.LastEntry;
+        node.Step(HeartbeatResponseFrom(N2, node.Raft.Term) with { AppliedIndex = applied.Index });
+        CommitSome(node, 5);
+        node.Forget();
+
+        node.Raft.PeerUnreachable(N2);
+        node.Take();
+
+        Assert.Equal(applied, Assert.Single(node.SentTo<AppendEntries>(2)).PrevLog);
+    }
+
     [Fact]
     public void Follower_OlderLastTerm_ContinuesAfterLastMatch()
     {
