@@ -9,7 +9,7 @@ namespace RaftStore.Kvctl.Admin;
 internal static class QuotaCommand
 {
     public static Command Create() =>
-        new("quota", "Limits how much a prefix may store. docs/size-and-share-a-cluster.md says what counts.")
+        new("quota", "Limits how much a prefix may store. docs/reference/limits.md says what counts.")
         {
             CreateSet(),
             CreateList(),

@@ -331,10 +331,10 @@ internal static class IssuerCommand
             (
                 "keys",
                 issuer.KeyIds.Count == 0
-                    ? "none yet; kvctl status says why"
+                    ? "none yet"
                     : $"{issuer.KeyIds.Count}, {source}: {string.Join(", ", issuer.KeyIds)}"
             ),
-            ("last fetch", issuer.Failure),
+            ("error", issuer.Failure),
             .. (settings.Rules ?? []).Select((rule, index) => ($"rule {index + 1}", (string?)Describe(rule))),
         ];
         return $"{settings.Name}\n"

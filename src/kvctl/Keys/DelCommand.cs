@@ -48,9 +48,7 @@ internal static class DelCommand
                 : await DeleteAsync(session, range, yes, cancellationToken);
             if (code == ExitCode.NotFound && name is not null)
             {
-                // A * is no wildcard, but the user may have meant it as one.
-                string meant = name is [_, .., '*'] ? name[..^1] : name;
-                await PrefixHint.TryNoteAsync(session, meant, "del --prefix PREFIX --dry-run", cancellationToken);
+                await PrefixHint.TryNoteAsync(session, name, "del --prefix PREFIX --dry-run", cancellationToken);
             }
 
             return code;

@@ -20,6 +20,9 @@ internal static class PrefixHint
         CancellationToken cancellationToken
     )
     {
+        // A * is no wildcard, but the user may have meant it as one.
+        string prefix = name is [_, .., '*'] ? name[..^1] : name;
+        KeyRange keys = KeyRange.Prefix(prefix);
         ListOptions options = new()
         {
             PageSize = 1,
@@ -29,19 +32,19 @@ internal static class PrefixHint
         ListPage page;
         try
         {
-            page = await session.Client.ListPageAsync(KeyRange.Prefix(name), options, cursor: null, cancellationToken);
+            page = await session.Client.ListPageAsync(keys, options, cursor: null, cancellationToken);
         }
         catch (Exception e) when (e is RaftStoreException or OperationCanceledException)
         {
             return false;
         }
 
-        if (page.Entries is not [var first] || first.Key == name)
+        if (page.Entries is not [var first] || first.Key == prefix)
         {
             return false;
         }
 
-        string word = ShellSyntax.Word(name);
+        string word = ShellSyntax.Word(prefix);
         session.Note(
             $"{word} is only a prefix, of keys such as {TerminalEscaper.Line(first.Key.Span)}. Try: kvctl {command.Replace("PREFIX", word)}"
         );

@@ -367,21 +367,53 @@ public sealed class BrowserTests
         string undo = (await deletion.GetByRole(AriaRole.Link, new() { Name = "Undo" }).GetAttributeAsync("href"))!;
 
         await SendAsync(node, "POST /v1/revert?prefix=users/", $$"""{"undo":{{revision}}}""");
-        await cluster.PutAsync(node, "users/new", "c");
+        await cluster.PutAsync(node, "users/003/name", "an edit after the undo");
 
         await Expect(deletion).ToContainTextAsync("60 keys deletedundone");
         await Expect(deletion.GetByRole(AriaRole.Link, new() { Name = "Undo" })).ToHaveCountAsync(0);
         await Expect(browser.Card("Changes").Locator(".feed > li"))
-            .ToContainTextAsync(["users/new", "60 keys written", "undone", "60 writes"]);
+            .ToContainTextAsync(["users/003/name", "60 keys written", "undone", "60 writes"]);
         await browser.CheckLooksAsync("story");
         await browser.Page.EvaluateAsync("hash => location.hash = hash", undo);
-        await Expect(browser.Page.GetByRole(AriaRole.Status)).ToContainTextAsync("has been undone");
+        await Expect(browser.Page.GetByRole(AriaRole.Status)).ToContainTextAsync("have got their old values back");
 
-        // Once a key has another value, the page only says why it cannot undo.
-        await node.Http.DeleteAsync("users/007/name");
+        // If the page cannot see that the keys came back, it only says why it cannot undo.
+        await node.Http.DeleteAsync("users/000/name");
         await browser.Page.ReloadAsync();
         await Expect(browser.Page.GetByRole(AriaRole.Alert)).ToContainTextAsync("has changed the key");
         await Expect(browser.Button("Try again")).ToHaveCountAsync(0);
+    }
+
+    [Fact]
+    public async Task Changes_AnEditAmongHeartbeatsAndLostLeasedKeys_AreNotHidden()
+    {
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(1);
+        TestNode node = cluster.Nodes[0];
+        for (int i = 0; i < 12; i++)
+        {
+            await SendAsync(node, $"PUT /v1/kv/service:{i:00}?ttl=1h", "up");
+        }
+
+        await SendAsync(node, "DELETE /v1/kv?prefix=service:", null);
+        await SendAsync(node, "PUT /v1/kv/service:00?ttl=1h", "up");
+        for (int i = 0; i < 9; i++)
+        {
+            await cluster.PutAsync(node, i == 4 ? "config/url" : "config/heartbeat", "a");
+        }
+
+        await using Browser browser = await Browser.OpenAsync(node);
+        await browser.FollowAsync("Changes");
+        ILocator rows = browser.Card("Changes").Locator(".feed > li");
+        await Expect(rows)
+            .ToContainTextAsync(["7 earlier repeats", "config/url", "service:00", "12 keys deleted", "service:…"]);
+
+        // One key of twelve is back. A row asks again and again, unless it has found that its deletion is undone.
+        for (int i = 0; i < 5; i++)
+        {
+            await browser.Page.WaitForResponseAsync(response => response.Url.Contains("v1/diff"));
+        }
+
+        await Expect(rows.Nth(3)).Not.ToContainTextAsync("undone");
     }
 
     [Fact]

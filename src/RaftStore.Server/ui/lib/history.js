@@ -72,16 +72,22 @@ export async function extendLog(log, query, rows) {
   return { ...log, revisions: [...log.revisions, ...older.revisions], next: older.next, since: older.since };
 }
 
-/** True if the keys that a revision has deleted have their old values again, apart from those with a lease. `change` is an entry of the log. */
-export async function isUndone({ revision, puts, deletes, changes: [first], commonPrefix }) {
+/** True if all keys that a revision has deleted got their old values back. `change` is an entry of the log. */
+export async function isUndone({ revision, puts, changes: [first], commonPrefix }) {
   if (puts > 0 || first.type !== 'delete') return false;
-  const prefix64 = toBase64Url(atob(commonPrefix ?? first.key).slice(0, MAX_PREFIX_BYTES));
-  const page = await read('v1/diff', { prefix64, from: revision - 1, limit: MAX_OTHER_CHANGES, keys_only: true });
+  const encode = key => toBase64Url(atob(key).slice(0, MAX_PREFIX_BYTES));
+  const { items: [recreated] } = await read('v1/kv', { prefix64: encode(first.key), limit: 1, keys_only: true });
+  if (!recreated || recreated.createRevision < revision) return false;
 
   // A deleted key differs if it is missing, or was created again with another value.
-  const isLost = ({ before, after }) => before && !before.lease && (!after || after.createRevision > revision);
-  const isLeased = ({ before }) => before?.lease;
-  return !page.cursor && !page.changes.some(isLost) && page.changes.filter(isLeased).length < deletes;
+  const isLost = ({ before, after }) => before && (!after || after.createRevision > revision);
+  const areBackAt = async to => {
+    const page = await read('v1/diff', { prefix64: encode(commonPrefix ?? first.key), from: revision - 1, to, limit: MAX_OTHER_CHANGES, keys_only: true });
+    return !page.cursor && !page.changes.some(isLost);
+  };
+
+  // An undo brings all keys back at once, and later edits do not matter. A revert from a backup may take many revisions.
+  return await areBackAt(recreated.createRevision) || areBackAt(undefined);
 }
 
 /** Carries out a preview, and retries while the outcome is unknown. The preview keeps the idempotency key until the outcome is known, also for a later call.

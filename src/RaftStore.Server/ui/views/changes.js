@@ -45,7 +45,7 @@ function Revert({ prefix, to, undo, isReadOnly }) {
       setRefused(preview);
     }
   });
-  if (undo && previewError?.status === 412) return html`<${Overtaken} query=${query} undo=${undo} error=${previewError} />`;
+  if (undo && previewError?.status === 412) return html`<${Overtaken} prefix=${prefix} query=${query} undo=${undo} error=${previewError} />`;
   return done ? html`<${Reverted} prefix=${prefix} ...${done} />` : html`
     ${refused && html`
       <p class="notice warn" role="alert">
@@ -63,12 +63,17 @@ function Revert({ prefix, to, undo, isReadOnly }) {
 }
 
 /** A key of the revision has changed since, so trying again cannot help. That later change may have been an undo. */
-function Overtaken({ query, undo, error }) {
+function Overtaken({ prefix, query, undo, error }) {
   const result = usePoll(async () => {
     const { revisions } = await read('v1/changes', { ...query, since: undo - 1, until: undo, changes: 1 });
     return revisions.length > 0 && isUndone(revisions[0]);
   }, null);
-  if (result.data) return html`<p class="notice good" role="status"><b>Revision ${undo} has been undone.</b> Its keys have their old values again.</p>`;
+  if (result.data) {
+    return html`
+      <p class="notice good" role="status">
+        The keys${prefix && ` under ${showKey(prefix)}`} that revision ${undo} deleted, and that you may read, <b>have got their old values back.</b>
+      </p>`;
+  }
   return (result.data === false || result.error) && html`<${Failure} error=${error} />`;
 }
 

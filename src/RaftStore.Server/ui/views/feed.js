@@ -25,14 +25,18 @@ const likenessOf = ({ changes: [first], commonPrefix, puts, deletes, authorKind,
 
 /** Names the row of each revision. One author's run of writes below one top-level prefix is one row, and so are repeats. Other changes may lie between. */
 function foldedRowsOf(revisions) {
+  const alike = Map.groupBy(revisions, likenessOf);
   const latest = new Map();
   const runs = revisions.map(one => {
-    const top = nameOf(one).match(/^\/?[^/]+\//)?.[0];
+    const top = nameOf(one).match(/^\/?[^/:]+[/:]/)?.[0];
     const writer = [one.authorKind, one.author, top].join();
 
     // The writes before and after a deletion are two stories.
     if (one.deletes > 0) latest.delete(writer);
     if (one.deletes > 0 || !top) return null;
+
+    // A heartbeat would make an endless run, which would hide the edits beside it.
+    if (alike.get(likenessOf(one)).length > MAX_UNFOLDED) return null;
     const time = Date.parse(one.time);
     const run = latest.get(writer)?.time - time <= MAX_RUN_PAUSE_MS ? latest.get(writer) : { row: one.revision, length: 0 };
     latest.set(writer, Object.assign(run, { time, length: run.length + 1 }));
@@ -99,7 +103,7 @@ function Run({ change }) {
   const oldest = run.at(-1).revision;
   let prefix = nameOf(change).slice(0, MAX_PREFIX_BYTES);
   for (const name of run.map(nameOf)) {
-    while (!name.startsWith(prefix)) prefix = parentOf(prefix);
+    while (!name.startsWith(prefix)) prefix = prefix.slice(0, -1).replace(/[^/:]*$/, '');
   }
   return html`
     <li>

@@ -150,6 +150,7 @@ public sealed class UndoTests : IAsyncLifetime
         await OkAsync("put tmp/a 1");
 
         (await RunAsync("get tmp/")).AssertReports(1, "kvctl list tmp/");
+        (await RunAsync("get tmp/*")).AssertReports(1, "kvctl list tmp/");
         (await RunAsync("edit tmp/")).AssertReports(1, "kvctl list tmp/");
         (await RunAsync("del tmp")).AssertReports(1, "kvctl del --prefix tmp --dry-run");
         (await RunAsync("history tmp/")).AssertReports(1, "kvctl log tmp/");
