@@ -3,28 +3,56 @@ using RaftStore.Server.Requests;
 namespace RaftStore.Server.Checks;
 
 /// <summary>Responds with 503 unless the node is in the endpoint's <see cref="RequiredNodeState"/>.</summary>
-internal sealed class NodeStateGuard(NodeService node)
+internal sealed class NodeStateGuard(NodeService node, Authorizer permissions, ServerSettings settings)
 {
     /// <returns>Null if the request may proceed; otherwise the error to respond with.</returns>
     public ValueTask<Problem?> CheckAsync(HttpContext context, ApiRequest request)
     {
         Problem? problem = Check(request.Policy);
-        if (problem is not null && MustWait(request.Policy, problem))
+        if (problem is null)
         {
-            return WaitForStartAsync(request.Policy, context.RequestAborted);
+            return CheckClusterAsync(context, request);
         }
 
-        return new(problem);
+        return MustWait(request.Policy, problem) ? WaitForStartAsync(context, request) : new(problem);
+    }
+
+    private static bool IsStaleRead(HttpContext context, ApiRequest request) =>
+        HttpMethods.IsGet(context.Request.Method) && Parameters.IsStale(request.Target);
+
+    /// <summary>A node serves only if it is in the right cluster, and knows whether authentication is on.</summary>
+    private ValueTask<Problem?> CheckClusterAsync(HttpContext context, ApiRequest request)
+    {
+        if (request.Policy.NodeState != RequiredNodeState.Serving)
+        {
+            return default;
+        }
+
+        // Stale reads let an operator save the data of a stray node.
+        if (node.StrayProblem is { } stray && !IsStaleRead(context, request))
+        {
+            return new(stray);
+        }
+
+        Problem? behind = permissions.CheckCaughtUp();
+        return behind is null || IsStaleRead(context, request) ? new(behind) : CatchUpAsync();
+    }
+
+    private async ValueTask<Problem?> CatchUpAsync()
+    {
+        await node.ConfirmReadAsync(settings.RequestTimeoutMs);
+        return permissions.CheckCaughtUp();
     }
 
     /// <summary>
     /// Delays a request to etcd's API until the node has started and loaded its snapshot, or until the request times
     /// out.
     /// </summary>
-    private async ValueTask<Problem?> WaitForStartAsync(EndpointPolicy policy, CancellationToken cancellationToken)
+    private async ValueTask<Problem?> WaitForStartAsync(HttpContext context, ApiRequest request)
     {
-        await node.WaitUntilAsync(() => !MustWait(policy, Check(policy)), cancellationToken);
-        return Check(policy);
+        EndpointPolicy policy = request.Policy;
+        await node.WaitUntilAsync(() => !MustWait(policy, Check(policy)), context.RequestAborted);
+        return Check(policy) ?? await CheckClusterAsync(context, request);
     }
 
     private bool MustWait(EndpointPolicy policy, Problem? problem) =>

@@ -67,15 +67,13 @@ internal sealed class RequestAuthenticator(
             && context.Connection.ClientCertificate is null
         )
         {
-            return new(
-                (
-                    anonymous,
-                    new Problem(
-                        ProblemType.Forbidden,
-                        "Nobody has turned on authentication yet, so this node only serves its own machine. Run 'kvctl auth enable' there."
-                    )
-                )
-            );
+            // A node that is behind may only have missed that it was turned on.
+            Problem refusal = permissions.CheckCaughtUp()
+                ?? new Problem(
+                    ProblemType.Forbidden,
+                    "Nobody has turned on authentication yet, so this node only serves its own machine. Run 'kvctl auth enable' there."
+                );
+            return new((anonymous, refusal));
         }
 
         // A node that stands aside has not loaded its users, so it would call every password wrong. It shows only why

@@ -104,10 +104,10 @@ internal sealed class Authorizer(ReplicaHost host)
         OutcomeMapper.BeforeWrite(await host.StartedReplica.ConfirmReadAsync(deadlineMs)) ?? Check(call);
 
     /// <summary>
-    /// Checks that this node's auth rules are recent enough to authorize a stale read. Authentication may have been
-    /// enabled while the node was down. If a restarted node's own state says that authentication is disabled, the node
-    /// must catch up before it serves stale reads. A node without a leader need not catch up if it has no users or
-    /// tokens, because its data was never protected.
+    /// Checks that this node's auth rules are recent enough to serve clients. Authentication may have been enabled
+    /// before the node joined, or while it was down. So if a node's own state says that authentication is disabled, it
+    /// must first catch up. A node without a leader need not catch up if it has no users or tokens, because its data
+    /// was never protected.
     /// </summary>
     /// <returns>Null if this node's auth rules are recent enough; otherwise the error.</returns>
     public Problem? CheckCaughtUp()
@@ -117,7 +117,7 @@ internal sealed class Authorizer(ReplicaHost host)
             ? null
             : new Problem(
                 ProblemType.NotCaughtUp,
-                "This node has had no contact with the others since it started, so it does not know who may read. Ask another node, or try again."
+                "This node has not caught up with the others since it started, so it does not know who may read. Ask another node, or try again."
             );
     }
 

@@ -1,3 +1,4 @@
+using RaftStore.Cluster.Bootstrap;
 using RaftStore.Cluster.Faults;
 using RaftStore.Cluster.Overload;
 using RaftStore.Cluster.Tls;
@@ -63,6 +64,37 @@ internal sealed class NodeService(ReplicaHost host, ServerSettings settings)
             }
 
             return IsNewReadReplica ? OutcomeMapper.NewReadReplica() : null;
+        }
+    }
+
+    /// <summary>
+    /// Why this node may be in the wrong cluster, so that its clients' writes would be lost; null if it is not.
+    /// </summary>
+    public Problem? StrayProblem
+    {
+        get
+        {
+            // A node that was cut off holds its writes until it has asked its peers again.
+            if (host.MustAskForSuccessor)
+            {
+                return null;
+            }
+
+            ForeignNodes found = host.ForeignNodes;
+            if (found.IsOutnumbering)
+            {
+                return new Problem(
+                    ProblemType.NotReady,
+                    "Another cluster runs at the addresses of this node's peers. Ask another node, and see 'Another cluster' in docs/troubleshooting.md."
+                );
+            }
+
+            return found.IsKnown
+                ? null
+                : new Problem(
+                    ProblemType.NotReady,
+                    "This node is asking its peers which cluster they belong to. Try again."
+                );
         }
     }
 

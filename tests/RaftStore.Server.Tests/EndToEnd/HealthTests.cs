@@ -1,5 +1,6 @@
 using System.Net.Sockets;
 using System.Text;
+using Grpc.Core;
 using RaftStore.Etcd;
 using static RaftStore.Contracts.HealthImpacts;
 
@@ -47,6 +48,7 @@ public sealed class HealthTests
     {
         using LoopbackCluster cluster = await LoopbackCluster.StartAsync(Launchers.Any, 1);
         using LoopbackCluster other = await LoopbackCluster.StartAsync(Launchers.Any, 1);
+        await other.PutAsync(other.Nodes[0], "earlier", "kept");
         Assert.Equal(0, await other.Nodes[0].StopAsync());
         using TestNode joiner = new(other, "n1") { Joins = cluster.Nodes[0].ClientAddress };
 
@@ -59,6 +61,14 @@ public sealed class HealthTests
             ServingStatus.NotServing,
             (await etcd.CallAsync(EtcdMethods.HealthCheck, new HealthCheckRequest())).Status
         );
+
+        // Defect: etcd's clients ask no health check, and their writes ended up in the wrong cluster.
+        Task put = etcd.CallAsync(EtcdMethods.Put, new PutRequest { Key = "later"u8.ToArray() });
+        Assert.Equal(StatusCode.Unavailable, (await Assert.ThrowsAsync<RpcException>(() => put)).StatusCode);
+        Assert.Equal(Outcome.NotApplied, (await joiner.Http.PutAsync("later", "v")).Outcome);
+        Assert.Equal(Outcome.NotApplied, (await joiner.Http.GetAsync("earlier")).Outcome);
+        string[] stale = ["--consistency", "stale", "--endpoints", joiner.ClientAddress];
+        Assert.Contains("kept", (await InProcessKvctl.RunAsync(["export", "--format", "json", .. stale])).Item2);
     }
 
     [Fact]

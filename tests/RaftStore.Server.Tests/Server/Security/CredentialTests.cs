@@ -221,6 +221,30 @@ public sealed class CredentialTests
             }
         );
 
+    // Defect: such a node showed its hottest keys to anybody, and told etcd's clients that authentication was off.
+    [Fact]
+    public void Node_MissedThatAuthenticationWasEnabled_CatchesUpBeforeItServes() =>
+        SimulatedCluster.Run(nodes: 3, async cluster =>
+        {
+            SimulatedMachine follower = cluster.Nodes.First(node => node != cluster.Leader);
+            using HttpClient leader = cluster.Http(cluster.Leader);
+            using HttpClient behind = cluster.Http(follower);
+            follower.Kill("stopped");
+            await EnableAsync(leader);
+            cluster.Delay(cluster.Leader!, follower, TimeSpan.FromMilliseconds(300));
+            follower.Start();
+
+            Task<HttpResponseMessage> stale = behind.GetAsync("/v1/kv/k?consistency=stale");
+            Task<HttpResponseMessage> traffic = behind.GetAsync("/v1/traffic");
+            Task<AuthenticateResponse> login = cluster
+                .Grpc(follower)
+                .CallAsync(EtcdMethods.Authenticate, new AuthenticateRequest { Name = "ada", Password = "p" });
+
+            Assert.Equal(503, (int)(await stale).StatusCode);
+            Assert.Equal(401, (int)(await traffic).StatusCode);
+            Assert.NotEmpty((await login).Token!);
+        });
+
     /// <summary>Runs a test with a follower. Logins last ten seconds.</summary>
     private static void Run(Func<SimulatedCluster, TestAccounts, SimulatedMachine, Task> test) =>
         SimulatedCluster.Run(
