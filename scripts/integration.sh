@@ -8,8 +8,9 @@
 #
 # --release checks a release, and publishes nothing. It builds every artifact,
 # and runs the default suites on the programs from the Debian package. A skipped
-# suite counts as failed. It needs root and Debian 12. To save time, Simulator and
-# Backups run beside the other suites, and their output comes last.
+# suite counts as failed. It needs root and Debian 12, and takes less than two hours
+# on two cores. To save time, Simulator and Backups run beside the other suites, and
+# their output comes last.
 #
 #   --soak     adds the suites that run only if named, which take three hours
 #   --resume   leaves out the suites that the last check passed on this commit
