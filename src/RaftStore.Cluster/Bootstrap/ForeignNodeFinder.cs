@@ -108,13 +108,13 @@ internal sealed class ForeignNodeFinder(
     /// <remarks>
     /// Before the first round, a node that is its own quorum cannot know that it is in the right cluster. Any other
     /// node need not wait for that round, because it is not ready until it has peers of its own cluster. A node that
-    /// was cut off cannot know whether its cluster has been recovered meanwhile.
+    /// was cut off cannot know whether its cluster has been recovered meanwhile, but one that was outnumbered stays so.
     /// </remarks>
     public ForeignNodes Found
     {
         get
         {
-            if (IsCutOff && HasLeader)
+            if (IsCutOff && HasLeader && _found is not { IsOutnumbering: true })
             {
                 return ForeignNodes.Unknown;
             }

@@ -111,20 +111,15 @@ internal abstract class ReplicaHost
     }
 
     /// <summary>
-    /// True if this node has found no leader within an election timeout. A voter then campaigns. A read replica never
-    /// does, so its time since the start counts. A new read replica is left out, because it does not have the cluster's
-    /// state yet.
+    /// True if this node has run for an election timeout, and has no leader. A learner and a new read replica are left
+    /// out, because they may not have the cluster's state yet.
     /// </summary>
     public bool IsCutOff =>
         Started is { Replica.Status: var status } started
+        && Clock.NowMs - started.StartedMs >= _electionTimeoutMs
         && (
             status.Role is RaftRole.PreCandidate or RaftRole.Candidate
-            || (
-                IsReadReplica
-                && !IsNewReadReplica
-                && status.Leader.IsNone
-                && Clock.NowMs - started.StartedMs >= _electionTimeoutMs
-            )
+            || (IsReadReplica && !IsNewReadReplica && status.Leader.IsNone)
         );
 
     /// <summary>The node; null until it has started.</summary>

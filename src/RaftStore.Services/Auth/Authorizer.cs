@@ -16,8 +16,21 @@ internal sealed class Authorizer(ReplicaHost host)
     private Task<bool>? _nextChange;
     private AuthView? _rules;
 
-    /// <summary>True once this node has been up to date at some time since its start.</summary>
     private bool _hasCaughtUp;
+
+    /// <summary>True once this node has been up to date at some time since its start.</summary>
+    public bool HasCaughtUp
+    {
+        get
+        {
+            if (!_hasCaughtUp && host.Replica is { Status.FreshAsOfMs: >= 0 } or { Counters.ConfirmedReads: > 0 })
+            {
+                _hasCaughtUp = true;
+            }
+
+            return _hasCaughtUp;
+        }
+    }
 
     /// <summary>
     /// The newest auth rules that this node knows; null until the node has loaded its first state. While a snapshot
@@ -110,16 +123,13 @@ internal sealed class Authorizer(ReplicaHost host)
     /// was never protected.
     /// </summary>
     /// <returns>Null if this node's auth rules are recent enough; otherwise the error.</returns>
-    public Problem? CheckCaughtUp()
-    {
-        _hasCaughtUp = _hasCaughtUp || host.Replica is { Status.FreshAsOfMs: >= 0 } or { Counters.ConfirmedReads: > 0 };
-        return _hasCaughtUp || IsAloneWithoutAccounts() || Rules is { IsEnabled: true }
+    public Problem? CheckCaughtUp() =>
+        HasCaughtUp || IsAloneWithoutAccounts() || Rules is { IsEnabled: true }
             ? null
             : new Problem(
                 ProblemType.NotCaughtUp,
                 "This node has not caught up with the others since it started, so it does not know who may read. Ask another node, or try again."
             );
-    }
 
     /// <summary>Checks a call.</summary>
     /// <param name="rules">

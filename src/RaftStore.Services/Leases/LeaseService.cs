@@ -249,7 +249,8 @@ internal sealed class LeaseService
     {
         // A cluster that never had a user saves the round trip. In any other, authentication may have just been turned
         // on.
-        if (call.Caller.Account == AuthAccount.ClusterNumber || _permissions.Rules is { Revision: 0 })
+        bool hasNoUsers = _permissions is { HasCaughtUp: true, Rules.Revision: 0 };
+        if (call.Caller.Account == AuthAccount.ClusterNumber || hasNoUsers)
         {
             return null;
         }

@@ -68,14 +68,14 @@ internal sealed class NodeService(ReplicaHost host, ServerSettings settings)
     }
 
     /// <summary>
-    /// Why this node may be in the wrong cluster, so that its clients' writes would be lost; null if it is not.
+    /// Why this node may have formed a cluster of its own by mistake, so that its clients' writes would be lost; null
+    /// if it has not. Several voters are not stopped, because old flags may name addresses that others now use.
     /// </summary>
     public Problem? StrayProblem
     {
         get
         {
-            // A node that was cut off holds its writes until it has asked its peers again.
-            if (host.MustAskForSuccessor)
+            if (Members?.IsSoleVoter(Id) != true)
             {
                 return null;
             }
@@ -89,12 +89,16 @@ internal sealed class NodeService(ReplicaHost host, ServerSettings settings)
                 );
             }
 
-            return found.IsKnown
-                ? null
-                : new Problem(
-                    ProblemType.NotReady,
-                    "This node is asking its peers which cluster they belong to. Try again."
-                );
+            // A node that was frozen holds its writes instead, until it has asked again.
+            if (found.IsKnown || host.MustAskForSuccessor)
+            {
+                return null;
+            }
+
+            return new Problem(
+                ProblemType.NotReady,
+                "This node is asking its peers which cluster they belong to. Try again."
+            );
         }
     }
 

@@ -375,7 +375,7 @@ public sealed class BrowserTests
             .ToContainTextAsync(["users/003/name", "60 keys written", "undone", "60 writes"]);
         await browser.CheckLooksAsync("story");
         await browser.Page.EvaluateAsync("hash => location.hash = hash", undo);
-        await Expect(browser.Page.GetByRole(AriaRole.Status)).ToContainTextAsync("have got their old values back");
+        await Expect(browser.Page.GetByRole(AriaRole.Status)).ToContainTextAsync("got their old values back");
 
         // If the page cannot see that the keys came back, it only says why it cannot undo.
         await node.Http.DeleteAsync("users/000/name");
@@ -395,7 +395,7 @@ public sealed class BrowserTests
         }
 
         await SendAsync(node, "DELETE /v1/kv?prefix=service:", null);
-        await SendAsync(node, "PUT /v1/kv/service:00?ttl=1h", "up");
+        await SendAsync(node, "PUT /v1/kv/service:00", "up");
         for (int i = 0; i < 9; i++)
         {
             await cluster.PutAsync(node, i == 4 ? "config/url" : "config/heartbeat", "a");
@@ -414,6 +414,16 @@ public sealed class BrowserTests
         }
 
         await Expect(rows.Nth(3)).Not.ToContainTextAsync("undone");
+
+        // Here there are more heartbeats than rows.
+        for (int i = 0; i < 8 * 30; i++)
+        {
+            await cluster.PutAsync(node, $"fleet/agents/{i % 30}", "a");
+        }
+
+        await cluster.PutAsync(node, "fleet/config", "a");
+        await Expect(rows.First).ToContainTextAsync("fleet/config");
+        await Expect(rows).ToHaveCountAsync(20);
     }
 
     [Fact]

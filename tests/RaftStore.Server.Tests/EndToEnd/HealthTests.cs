@@ -71,6 +71,28 @@ public sealed class HealthTests
         Assert.Contains("kept", (await InProcessKvctl.RunAsync(["export", "--format", "json", .. stale])).Item2);
     }
 
+    // Defect: after a pause, the node forgot that it was outnumbered, and acknowledged the writes that had waited.
+    [Fact]
+    [Trait("Category", "Processes")]
+    public async Task ClusterId_StrayNodeWasFrozen_StillRefusesWrites()
+    {
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(1);
+        using LoopbackCluster other = await LoopbackCluster.StartAsync(1);
+        Assert.Equal(0, await other.Nodes[0].StopAsync());
+        using TestNode stray = new(other, "n1") { Joins = cluster.Nodes[0].ClientAddress };
+        stray.Start();
+        await stray.Server.PrintsAsync("where this node expects a peer");
+
+        stray.Pause();
+        await Eventually.PassAsync(TimeSpan.FromSeconds(8));
+        using HttpClient http = new();
+        Task<HttpResponseMessage> put = http.PutAsync(new Uri(stray.ClientUrl, "/v1/kv/k"), content: null);
+        await Eventually.PassAsync(TimeSpan.FromMilliseconds(200));
+        stray.Resume();
+
+        Assert.Equal(503, (int)(await put).StatusCode);
+    }
+
     [Fact]
     public async Task AuditLog_UnusableFromTheStart_RefusesRequestsButNotTheDiagnosis()
     {

@@ -77,7 +77,7 @@ export async function isUndone({ revision, puts, changes: [first], commonPrefix 
   if (puts > 0 || first.type !== 'delete') return false;
   const encode = key => toBase64Url(atob(key).slice(0, MAX_PREFIX_BYTES));
   const { items: [recreated] } = await read('v1/kv', { prefix64: encode(first.key), limit: 1, keys_only: true });
-  if (!recreated || recreated.createRevision < revision) return false;
+  if (!recreated || recreated.lease || recreated.createRevision < revision) return false;
 
   // A deleted key differs if it is missing, or was created again with another value.
   const isLost = ({ before, after }) => before && (!after || after.createRevision > revision);

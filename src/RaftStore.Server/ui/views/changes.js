@@ -71,7 +71,8 @@ function Overtaken({ prefix, query, undo, error }) {
   if (result.data) {
     return html`
       <p class="notice good" role="status">
-        The keys${prefix && ` under ${showKey(prefix)}`} that revision ${undo} deleted, and that you may read, <b>have got their old values back.</b>
+        The keys${prefix && ` under ${showKey(prefix)}`} that revision ${undo} deleted, and that you may read, <b>got their old values back.</b>
+        They may have been changed or deleted since.
       </p>`;
   }
   return (result.data === false || result.error) && html`<${Failure} error=${error} />`;

@@ -6,7 +6,7 @@ import { extendLog, isUndone, MAX_PREFIX_BYTES, readLog, refreshLog } from '../l
 import { link, repeat, useAction, useTask } from '../lib/hooks.js';
 import { Badge, Card, Empty, Failure } from './components.js';
 import { Author, Differences, DoubtNote, When } from './history.js';
-import { keyLink, parentOf } from './usage.js';
+import { keyLink } from './usage.js';
 
 /** A few edits by hand each keep their row. */
 const MAX_UNFOLDED = 3;
@@ -19,13 +19,20 @@ export const LARGE_DELETION_KEYS = 10;
 
 const nameOf = ({ changes: [first], commonPrefix }) => atob(commonPrefix ?? first.key);
 
+/** Cuts a name after its last separator. */
+const folderOf = name => name.replace(/[^/:]*$/, '');
+
 /** The same for revisions whose rows would differ only in number and time. */
 const likenessOf = ({ changes: [first], commonPrefix, puts, deletes, authorKind, author }) =>
   [first.type, first.key, commonPrefix, puts, deletes, authorKind, author].join();
 
-/** Names the row of each revision. One author's run of writes below one top-level prefix is one row, and so are repeats. Other changes may lie between. */
-function foldedRowsOf(revisions) {
-  const alike = Map.groupBy(revisions, likenessOf);
+/** Names the row of each revision. One author's run of writes below one top-level prefix is one row, and so are repeats. Other changes may lie between.
+ * `repeats` collects the likenesses that have repeated, because a list that is cut to its rows may no longer show that. */
+function foldedRowsOf(revisions, repeats) {
+  for (const [likeness, alike] of Map.groupBy(revisions, likenessOf)) {
+    if (alike.length > MAX_UNFOLDED) repeats.add(likeness);
+  }
+
   const latest = new Map();
   const runs = revisions.map(one => {
     const top = nameOf(one).match(/^\/?[^/:]+[/:]/)?.[0];
@@ -36,7 +43,7 @@ function foldedRowsOf(revisions) {
     if (one.deletes > 0 || !top) return null;
 
     // A heartbeat would make an endless run, which would hide the edits beside it.
-    if (alike.get(likenessOf(one)).length > MAX_UNFOLDED) return null;
+    if (repeats.has(likenessOf(one))) return null;
     const time = Date.parse(one.time);
     const run = latest.get(writer)?.time - time <= MAX_RUN_PAUSE_MS ? latest.get(writer) : { row: one.revision, length: 0 };
     latest.set(writer, Object.assign(run, { time, length: run.length + 1 }));
@@ -57,7 +64,8 @@ const fold = (revisions, rows) => [...Map.groupBy(revisions, (_, i) => rows[i]).
 /** Lists the revisions that match `filter`, which has parameters of /v1/changes. Unless it has an `until`, the list is live.
  * The list stands still while somebody points at it, has scrolled into it or has opened a diff, because a click must not hit another revision. */
 export function Feed({ title, note, empty, prefix, filter, limit, foldsRepeats }) {
-  const rows = { limit, rowsOf: foldsRepeats ? foldedRowsOf : revisions => revisions.map(one => one.revision) };
+  const repeats = useRef(new Set()).current;
+  const rows = { limit, rowsOf: revisions => foldsRepeats ? foldedRowsOf(revisions, repeats) : revisions.map(one => one.revision) };
   const query = { prefix64: toBase64Url(prefix), changes: 1, ...filter };
   const [{ log, error: readError, isHeld }, setState] = useState({});
   const [isPaused, setIsPaused] = useState(false);
@@ -103,7 +111,7 @@ function Run({ change }) {
   const oldest = run.at(-1).revision;
   let prefix = nameOf(change).slice(0, MAX_PREFIX_BYTES);
   for (const name of run.map(nameOf)) {
-    while (!name.startsWith(prefix)) prefix = prefix.slice(0, -1).replace(/[^/:]*$/, '');
+    while (!name.startsWith(prefix)) prefix = folderOf(prefix.slice(0, -1));
   }
   return html`
     <li>
@@ -148,7 +156,7 @@ function Revision({ change, onOpen }) {
         </span>
         ${repeats && html`<a href=${link('changes', { prefix: showKey(prefix), until: revision, unfolded: 1 })}>${count(repeats, 'earlier repeat')}</a>`}
         <button class="plain" aria-expanded=${isOpen} onClick=${toggle}>${isOpen ? 'Hide diff' : 'Diff'}</button>
-        <a href=${isOneKey ? keyLink(prefix, false, revision - 1) : keyLink(prefix.endsWith('/') ? prefix : parentOf(prefix), true, revision - 1)}>Before</a>
+        <a href=${isOneKey ? keyLink(prefix, false, revision - 1) : keyLink(folderOf(prefix), true, revision - 1)}>Before</a>
         ${!wasUndone && html`<a href=${link('changes', { prefix: showKey(prefix), undo: revision })}>Undo…</a>`}
       </div>
       ${isOpen && html`<${Differences} prefix=${prefix} from=${revision - 1} to=${revision} />`}

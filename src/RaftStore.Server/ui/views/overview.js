@@ -34,6 +34,7 @@ function Quorum({ members, leader }) {
   if (!leader && voters.some(member => member.isHidden)) return html`<${Tile} label="Voters" value="Unknown" tone="bad">This node has no quorum<//>`;
   const up = voters.filter(member => leader ? member.healthy && !member.isOutOfService : member.status).length;
   const spare = up - Math.floor(voters.length / 2) - 1;
+  if (leader && spare < 0) return html`<${Tile} label="Voters" value="${up} of ${voters.length} healthy" tone="bad">Too few voters are in service<//>`;
   return html`
     <${Tile} label="Voters" value="${up} of ${voters.length} ${leader ? 'healthy' : 'running'}" tone=${!leader ? 'bad' : up < voters.length && 'warn'}>
       ${!leader ? 'No quorum' : spare > 0 ? `Survives ${count(spare, 'more failure')}` : 'One more failure stops writes'}

@@ -245,6 +245,29 @@ public sealed class CredentialTests
             Assert.NotEmpty((await login).Token!);
         });
 
+    // Defect: a node that knew no users skipped the check, and its renewal succeeded once the others were back.
+    [Fact]
+    public void Renewal_NodeMissedAllUsersAndWasAlone_IsRefusedWithoutALogin() =>
+        SimulatedCluster.Run(nodes: 3, async cluster =>
+        {
+            SimulatedMachine follower = cluster.Nodes.First(node => node != cluster.Leader);
+            using HttpClient leader = cluster.Http(cluster.Leader);
+            follower.Kill("stopped");
+            TestAccounts accounts = await EnableAsync(leader);
+            await accounts.AsRootAsync("POST /v1/leases", """{"ttl":"1h","id":"7"}""");
+            cluster.Isolate(follower);
+            follower.Start();
+            await cluster.DelayAsync(TimeSpan.FromSeconds(2.5));
+
+            using var renewals = cluster
+                .Grpc(follower)
+                .Open(EtcdMethods.LeaseKeepAlive, new LeaseKeepAliveRequest { Id = 7 });
+            await cluster.DelayAsync(TimeSpan.FromMilliseconds(100));
+            cluster.Heal();
+
+            await Assert.ThrowsAsync<RpcException>(renewals.ReadAsync);
+        });
+
     /// <summary>Runs a test with a follower. Logins last ten seconds.</summary>
     private static void Run(Func<SimulatedCluster, TestAccounts, SimulatedMachine, Task> test) =>
         SimulatedCluster.Run(
