@@ -9,8 +9,8 @@
 # --release checks a release, and publishes nothing. It builds every artifact,
 # and runs the default suites on the programs from the Debian package. A skipped
 # suite counts as failed. It needs root and Debian 12, and takes less than two hours
-# on two cores. To save time, Simulator and Backups run beside the other suites, and
-# their output comes just before the table.
+# on two cores. To save time, four suites run in the background, and their output
+# comes just before the table.
 #
 #   --soak     adds the suites that run only if named, which take three hours
 #   --resume   leaves out the suites that the last check passed on this commit
@@ -119,24 +119,24 @@ trap 'exit 130' INT
 readonly SUITES='
 Simulator     default  anyone  run_simulator
 Release       default  anyone  build_release
+Backups       default  anyone  need_s3 test_suite
 Install       default  root    need_release need_debian_image test_suite
 Processes     default  anyone  need_package_tools test_processes
 Native        default  anyone  need_native test_clusters
 Extended      default  anyone  need_native need_extended_tools test_extended
-Backups       default  anyone  need_s3 test_suite
-Differential  default  anyone  need_etcd test_suite
 Dashboard     default  anyone  need_chromium test_suite
-Consumers     default  anyone  need_consumers test_suite
 Helm          default  root    need_etcd need_kubernetes need_helm need_pod_tools test_suite
-Issuers       default  anyone  need_etcd need_kubernetes need_vault need_oidc_provider need_chromium test_suite
+Differential  default  anyone  need_etcd test_suite
 Kubernetes    default  anyone  need_etcd need_kubernetes test_suite
-Failover      default  anyone  need_etcd test_suite
-Monitoring    default  anyone  need_prometheus test_suite
-Packages      default  anyone  need_nuget_packages test_suite
+Consumers     default  anyone  need_consumers test_suite
 Pods          default  root    need_etcd need_pod_tools test_suite
-Site          default  anyone  build_site
-Upgrade       default  anyone  need_next_version test_suite
 Vault         default  anyone  need_vault test_suite
+Issuers       default  anyone  need_etcd need_kubernetes need_vault need_oidc_provider need_chromium test_suite
+Upgrade       default  anyone  need_next_version test_suite
+Monitoring    default  anyone  need_prometheus test_suite
+Failover      default  anyone  need_etcd test_suite
+Packages      default  anyone  need_nuget_packages test_suite
+Site          default  anyone  build_site
 Wine          default  root    need_nuget_packages need_wine test_suite
 Mutants       default  anyone  run_mutants
 Analyzers     default  anyone  run_analyzers
@@ -147,8 +147,8 @@ Hostile       named    root    need_native test_suite
 Stability     named    anyone  need_native test_suite
 Zones         named    root    need_wirefilter test_suite'
 
-# These run beside the other suites of a release check. The simulator takes only the CPU time that is left over, and Backups mostly waits.
-readonly BACKGROUND_SUITES='Simulator|Backups'
+# These run beside the other suites of a release check. The simulator takes only the CPU time that is left over, and the others mostly wait.
+readonly BACKGROUND_SUITES='Simulator|Backups|Dashboard|Kubernetes'
 
 readonly KUBERNETES_VERSION=1.34.3 HELM_VERSION=4.2.0
 tools=$BUILD_DIR/tools results=$BUILD_DIR/integration
@@ -405,6 +405,14 @@ run_suite() {
 
 # Starts suite $1 in a process group of its own, so that all of its processes can be ended with this script.
 start_in_background() {
+  local steps step
+
+  # Two installations at once would get in each other's way. If one fails here, it fails again in the suite.
+  read -r _ _ _ steps < <(grep "^$1 " <<<"$SUITES")
+  for step in $steps; do
+    if [[ $step == need_* ]]; then ("$step") || true; fi
+  done
+
   say "$1 runs in the background. Its output goes to $results/$1.log."
   set -m
   run_suite "$1" </dev/null >"$results/$1.log" 2>&1 &
