@@ -8,9 +8,9 @@
 #
 # --release checks a release, and publishes nothing. It builds every artifact,
 # and runs the default suites on the programs from the Debian package. A skipped
-# suite counts as failed. It needs root and Debian 12, and takes less than two hours
-# on two cores. To save time, four suites run in the background, and their output
-# comes just before the table.
+# suite counts as failed. It needs root and Debian 12, and takes less than two
+# hours on two cores. To save time, four suites run in the background, and their
+# output comes just before the table.
 #
 #   --soak     adds the suites that run only if named, which take three hours
 #   --resume   leaves out the suites that the last check passed on this commit

@@ -97,6 +97,9 @@ public sealed class FailoverTests
         left.Kill();
         left.Start();
         await LooksForALeaderAsync();
+
+        // This read waits for a leader, so the node has then been alone for an election timeout.
+        Assert.NotEqual(Outcome.Done, (await left.Http.GetAsync("k")).Outcome);
         Assert.Equal(hasUser, (await left.Http.GetAsync("k", "stale")).Outcome != Outcome.Done);
 
         foreach (TestNode node in cluster.Nodes.Where(node => node != left))
