@@ -83,14 +83,40 @@ public sealed class HealthTests
         stray.Start();
         await stray.Server.PrintsAsync("where this node expects a peer");
 
+        // A cold request on a new connection would arrive only after the node has asked its peers again.
+        using HttpClient http = new();
+        Uri key = new(stray.ClientUrl, "/v1/kv/k");
+        Assert.Equal(503, (int)(await http.PutAsync(key, content: null)).StatusCode);
+
         stray.Pause();
         await Eventually.PassAsync(TimeSpan.FromSeconds(8));
-        using HttpClient http = new();
-        Task<HttpResponseMessage> put = http.PutAsync(new Uri(stray.ClientUrl, "/v1/kv/k"), content: null);
+        Task<HttpResponseMessage> put = http.PutAsync(key, content: null);
         await Eventually.PassAsync(TimeSpan.FromMilliseconds(200));
         stray.Resume();
 
         Assert.Equal(503, (int)(await put).StatusCode);
+    }
+
+    // Defect: a healthy cluster refused all requests once another cluster had taken the addresses in its old flags.
+    [Fact]
+    public async Task ClusterId_OldFlagsNameAnotherCluster_VoterOfThreeStillWrites()
+    {
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(Launchers.Any, 3);
+        using LoopbackCluster other = await LoopbackCluster.StartAsync(Launchers.Any, 3);
+        TestNode voter = cluster.Nodes[0];
+        Assert.Equal(0, await voter.StopAsync());
+        voter.Joins = string.Join(',', other.Nodes.Select(node => node.ClientAddress));
+
+        voter.Start();
+        await voter.Server.PrintsAsync("where this node expects a peer");
+        await cluster.HoldsAsync("the voter is outnumbered", async () =>
+        {
+            (_, string probe) = await voter.Http.SendJsonAsync(HttpMethod.Get, "/readyz?verbose", null);
+            return probe.Contains("[-]cluster_id");
+        });
+
+        await cluster.PutAsync(voter, "k", "v");
+        Assert.Equal("v", (await cluster.GetAsync(cluster.Nodes[1], "k")).Value);
     }
 
     [Fact]

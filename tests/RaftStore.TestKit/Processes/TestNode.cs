@@ -28,7 +28,7 @@ public sealed class TestNode : IDisposable
     public NodeClient Http { get; }
 
     /// <summary>The members that it asks to join; null for an initial member.</summary>
-    public string? Joins { get; init; }
+    public string? Joins { get; set; }
 
     /// <summary>Where the other nodes reach it, if not at its own port.</summary>
     public string? PeerAdvertise { get; set; }
