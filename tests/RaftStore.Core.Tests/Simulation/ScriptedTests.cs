@@ -66,14 +66,20 @@ public sealed class ScriptedTests
             behind.Start();
             Assert.False(behind.Host!.Permissions.Rules!.IsEnabled);
 
-            // The node catches up just after it has given up asking the leader about the token.
+            // The node catches up just after it has given up asking the leader about the token. A put is refused
+            // before its token is read, but a transfer must also work on a node that does not serve.
             Task put = cluster
                 .Grpc(behind, login.Token)
                 .CallAsync(EtcdMethods.Put, new PutRequest { Key = "key"u8.ToArray() });
+            using HttpClient http = cluster.Http(behind);
+            http.DefaultRequestHeaders.Authorization = new("Bearer", login.Token);
+            using StringContent body = new("{}");
+            Task<HttpResponseMessage> transfer = http.PostAsync("/v1/cluster/transfer", body);
             await cluster.DelayAsync(TimeSpan.FromMilliseconds(behind.Host.Settings.RequestTimeoutMs + 100));
             cluster.Heal();
 
             Assert.Equal(StatusCode.Unavailable, (await Assert.ThrowsAsync<RpcException>(() => put)).StatusCode);
+            Assert.Equal(HttpStatusCode.ServiceUnavailable, (await transfer).StatusCode);
         });
 
     // Defect: the node responded that the password was wrong, so the client did not try another node.
