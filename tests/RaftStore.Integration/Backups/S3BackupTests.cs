@@ -126,11 +126,9 @@ public sealed class S3BackupTests : IDisposable
         await PutManyAsync(client, "backup/", count: 1_000_000);
         (long idleBytes, long peakBytes) = (await ResidentBytesAsync(), 0);
         await s3.StartAsync();
-        await cluster.HoldsAsync("the backup is verified", async () =>
-        {
-            peakBytes = Math.Max(peakBytes, await ResidentBytesAsync());
-            return (await client.Maintenance.BackupsAsync()).Backups.Count > 0;
-        });
+
+        // The node uploads over 300 MiB and reads them back, which takes minutes beside other suites.
+        await cluster.HoldsAsync("the backup is verified", IsVerifiedAsync, TimeSpan.FromMinutes(10));
         long backupBytes = (await client.Maintenance.BackupsAsync()).Backups[0].Bytes;
         s3.Signal(Signals.Stop);
         long last = await PutManyAsync(client, "changes/", count: 100_000);
@@ -164,6 +162,12 @@ public sealed class S3BackupTests : IDisposable
         Assert.Contains(": 1100000 keys", output.Replace(",", ""));
         Assert.Equal(expected, await DigestAsync(again));
         Assert.InRange(peakBytes - idleBytes, long.MinValue, backupBytes / 3);
+
+        async Task<bool> IsVerifiedAsync()
+        {
+            peakBytes = Math.Max(peakBytes, await ResidentBytesAsync());
+            return (await client.Maintenance.BackupsAsync()).Backups.Count > 0;
+        }
 
         async Task<long> ResidentBytesAsync() =>
             (await client.Maintenance.StatusAsync(node.ClientUrl)).Memory!.UsedBytes;

@@ -148,7 +148,9 @@ public sealed class AuditDestinationTests : IDisposable
     {
         const int Puts = 300;
         using HttpClient client = new() { BaseAddress = new Uri($"http://127.0.0.1:{Ports.Next()}") };
-        string[] shell = ["bash", "-c", $"exec \"$@\" {redirection}", Path];
+
+        // If the tests run under nohup, the node would inherit that SIGHUP is ignored.
+        string[] shell = ["env", "--default-signal=HUP", "bash", "-c", $"exec \"$@\" {redirection}", Path];
         using ServerProcess node = ServerProcess.Start(
             [.. Flags(client, name), "--log-format=json", "--audit-log-size=64KiB"],
             shell
