@@ -358,7 +358,7 @@ public sealed class ChartTests : IAsyncDisposable
         // A replica dies, and its new pod has an empty directory and another address. Pods that are stopped leave the
         // cluster.
         _kubernetes.Kubelet.Crash("raftstore-read-0");
-        await _kubernetes.RunAsync("kubectl delete pod raftstore-read-0");
+        await ReplacePodAsync("raftstore-read-0");
         await UpgradeAsync("readReplicas.count=1");
         await HasMembersAsync("replicas' ids", "7", member =>
             member["readReplica"] is null ? null : (string?)member["id"]
@@ -390,7 +390,7 @@ public sealed class ChartTests : IAsyncDisposable
         Assert.NotEqual(0, (await _kubernetes.TryRunAsync(HelmCommand("replicas=3"))).Code);
         Assert.Contains("Check raftstore-1 with kvctl status", _kubernetes.Kubelet.Logs);
         Assert.Equal("5", await GetAsync("statefulset/raftstore", "{.spec.replicas}"));
-        await _kubernetes.RunAsync("kubectl delete pod raftstore-1");
+        await ReplacePodAsync("raftstore-1");
         await HasVotersAsync("1 2 3 4 5");
 
         // A rollback removes members too.
@@ -400,9 +400,9 @@ public sealed class ChartTests : IAsyncDisposable
         // A majority loses its volumes. The empty pods neither form a cluster nor get a vote.
         _kubernetes.Kubelet.Crash("raftstore-1");
         _kubernetes.Kubelet.Crash("raftstore-2");
-        await _kubernetes.RunAsync(
-            "kubectl delete --wait=false pvc data-raftstore-1 data-raftstore-2; kubectl delete pod raftstore-1 raftstore-2"
-        );
+        await _kubernetes.RunAsync("kubectl delete --wait=false pvc data-raftstore-1 data-raftstore-2");
+        await ReplacePodAsync("raftstore-1");
+        await ReplacePodAsync("raftstore-2");
         await Eventually.HoldsAsync(
             "both wait",
             () =>
@@ -464,6 +464,18 @@ public sealed class ChartTests : IAsyncDisposable
 
     private Task<string> GetAsync(string what, string path) =>
         _kubernetes.RunAsync($"kubectl get {what} -o 'jsonpath={path}'");
+
+    // kubectl 1.34's own wait for a deletion sometimes never ends (issue 135562 of kubernetes/kubernetes).
+    private async Task ReplacePodAsync(string name)
+    {
+        string oldUid = await GetAsync($"pod/{name}", "{.metadata.uid}");
+        await _kubernetes.RunAsync($"kubectl delete pod {name} --wait=false");
+        await Eventually.HoldsAsync($"{name} is replaced", async () =>
+        {
+            string uid = await GetAsync($"pod/{name} --ignore-not-found", "{.metadata.uid}");
+            return uid != "" && uid != oldUid;
+        });
+    }
 
     private Task<(int Code, string Output)> TryKvctlAsync(int pod, params string[] arguments) =>
         _kubernetes.Kubelet.ExecAsync($"raftstore-{pod}", Passwords, ["kvctl", .. arguments, .. _login]);
