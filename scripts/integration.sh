@@ -267,6 +267,12 @@ need_wine() {
 
   # Otherwise a program that crashes would wait in the debugger.
   export WINEDLLOVERRIDES=winedbg.exe=d
+
+  # Otherwise a copy in memory comes out wrong now and then: findings/wine-loses-half-of-avx512-registers.sh.
+  export DOTNET_EnableAVX512=0
+
+  # These would name programs for Linux. The suite tests the ones that the tool brings.
+  unset RAFTSTORE KVCTL
 }
 
 need_oidc_provider() {
