@@ -1,6 +1,7 @@
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.Snapshots;
+using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Reads;
 
@@ -256,13 +257,23 @@ public sealed class KvReader : IDisposable
     /// <param name="after">A revision below <see cref="KvView.FirstChange"/>. Its own changes do not count.</param>
     public bool HasNoDroppedChange(KvRange range, long after)
     {
-        if (View.MayHaveDroppedDeletion(range, after))
+        long lastDropped = View.FirstChange - 1;
+        if (range.IsOneKey && after >= View.ResumableRevision)
+        {
+            // A key that was deleted and put again has a new revision too, so the key's own revision is proof enough.
+            using StoreLock.LockScope scope = Store.EnterRead(ChangeId.EndOf(lastDropped));
+            if (Store.Find(range.Start.Span, ChangeId.EndOf(lastDropped)) is { IsTombstone: false } version)
+            {
+                return version.ModRevision <= after;
+            }
+        }
+
+        if (View.Table<DroppedDeletionView>().MayHaveAny(range, after))
         {
             return false;
         }
 
         // Without a deletion, each key that was put still has a version from that time.
-        long lastDropped = View.FirstChange - 1;
         DiffScan scan = new(Store, range, after, lastDropped) { OldestRead = ChangeId.EndOf(lastDropped) };
         for (int batch = 0; batch < MaxProofBatches && !scan.IsOver; batch++)
         {

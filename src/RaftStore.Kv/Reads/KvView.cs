@@ -66,11 +66,10 @@ public sealed class KvView
     public long ChangeCount { get; }
 
     /// <summary>
-    /// False only if history has certainly dropped no deletion in the range after the revision. It is true for any
-    /// revision before a <see cref="Commands.CompactCommand"/> or a bump. Checks no permission.
+    /// The revision of the last <see cref="Commands.CompactCommand"/> or bump; 0 if there was none. No watch may resume
+    /// from an earlier revision, even if its keys are unchanged.
     /// </summary>
-    public bool MayHaveDroppedDeletion(KvRange range, long after) =>
-        Table<DroppedDeletionView>().MayHaveAny(range, after);
+    public long ResumableRevision => Table<DroppedDeletionView>().Floor;
 
     /// <summary>The last applied entry.</summary>
     public long AppliedIndex => Summary.AppliedIndex;

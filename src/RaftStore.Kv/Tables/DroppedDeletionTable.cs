@@ -81,6 +81,12 @@ internal sealed class DroppedDeletionView(long[] revisions) : TableView
 
     internal override long Count => revisions.Length > 0 ? 1 : 0;
 
+    /// <summary>
+    /// The last revision that <see cref="DroppedDeletionTable.AddAll"/> was given. Nothing else raises every cell,
+    /// because the first row has only one prefix.
+    /// </summary>
+    internal long Floor => revisions.Length > 0 ? revisions.Min() : 0;
+
     internal static int CellOf(int row, ReadOnlySpan<byte> prefix) =>
         (row * CellsPerRow) + (int)(Hash128.Of(prefix) % CellsPerRow);
 

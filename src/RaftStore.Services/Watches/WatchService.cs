@@ -92,7 +92,7 @@ internal sealed class WatchService(
 
         call.Audit?.Revision = after ?? view.Revision;
         long first = view.WatchableRevision;
-        if (after < first - 1 && !MayResume(owner, view, query, after.Value))
+        if (after < first - 1 && !MayResume(owner, view, after.Value))
         {
             return (
                 null,
@@ -117,10 +117,10 @@ internal sealed class WatchService(
     }
 
     /// <summary>
-    /// True if a watch may begin at a compacted revision. Its first read then looks for puts that it has missed.
+    /// True if a watch may begin at a compacted revision. Its first read then looks for changes that it has missed.
     /// </summary>
-    private static bool MayResume(WatchOwner? owner, KvView view, WatchQuery query, long after) =>
-        owner is { ResumesUnchangedKeys: true } && !view.MayHaveDroppedDeletion(query.Keys, after);
+    private static bool MayResume(WatchOwner? owner, KvView view, long after) =>
+        owner is { ResumesUnchangedKeys: true } && after >= view.ResumableRevision;
 
     /// <summary>The error for a watch or a stream that does not fit into <see cref="MemoryBudget.Resident"/>.</summary>
     public Problem Refuse(in Caller caller) =>

@@ -35,6 +35,37 @@ public sealed class DroppedChangeTests
         Assert.False(HasNoDroppedChange(Config, seen - 1));
     }
 
+    [Theory]
+    [InlineData("nothing", true)]
+    [InlineData("deleted in the history that is left", true)]
+    [InlineData("put", false)]
+    [InlineData("deleted", false)]
+    [InlineData("deleted and put again", false)]
+    public void Proof_ForOneKeyBesideDeletedRivals_FollowsThatKey(string change, bool holds)
+    {
+        const string Election = "/services/billing/production/leader/";
+        long seen = Put(Election + "a");
+        Put(Election + "c");
+        Delete(Election + "c");
+        if (change is "deleted" or "deleted and put again")
+        {
+            Delete(Election + "a");
+        }
+
+        if (change is "put" or "deleted and put again")
+        {
+            Put(Election + "a");
+        }
+
+        DropHistory();
+        if (change is "deleted in the history that is left")
+        {
+            Delete(Election + "a");
+        }
+
+        Assert.Equal(holds, HasNoDroppedChange(KvRange.Only(Bytes.Of(Election + "a")), seen));
+    }
+
     [Fact]
     public void Proof_AKeyCameAndWent_Fails()
     {
@@ -59,6 +90,8 @@ public sealed class DroppedChangeTests
 
         Assert.False(HasNoDroppedChange(Config, seen));
         Assert.True(HasNoDroppedChange(Config, compacted));
+        Assert.False(HasNoDroppedChange(KvRange.Only(Bytes.Of("app/config/kept")), seen));
+        Assert.True(HasNoDroppedChange(KvRange.Only(Bytes.Of("app/config/kept")), compacted));
     }
 
     [Fact]

@@ -35,6 +35,27 @@ public sealed class QuietWatchTests
             Assert.Equal(later, Assert.Single((await watch.ReadAsync())!.Events!).Kv!.ModRevision);
         });
 
+    // What etcd's Go client does in Campaign and Mutex.Lock.
+    [Fact]
+    public void Resume_OfACandidateWhoseRivalHasLeft_SeesTheLeaderResign() =>
+        SimulatedCluster.Run(nodes: 1, async cluster =>
+        {
+            const string Election = "/services/billing/production/leader/";
+            await using RaftStoreClient store = await KeepLittleHistoryAsync(cluster);
+            await store.PutAsync(Election + "a", "leads");
+            long seen = (await store.PutAsync(Election + "b", "waits")).Revision;
+            await store.PutAsync(Election + "c", "joins and leaves");
+            await store.DeleteAsync(Election + "c");
+            await DropHistoryAsync(store, seen);
+
+            WatchCreateRequest leader = new() { Key = Bytes(Election + "a"), StartRevision = seen };
+            using var watch = cluster.Grpc().Open(EtcdMethods.Watch, new WatchRequest { CreateRequest = leader });
+
+            Assert.True((await watch.ReadAsync())!.Created);
+            long resigned = (await store.DeleteAsync(Election + "a")).Revision;
+            Assert.Equal(resigned, Assert.Single((await watch.ReadAsync())!.Events!).Kv!.ModRevision);
+        });
+
     [Theory]
     [InlineData("put")]
     [InlineData("delete")]
