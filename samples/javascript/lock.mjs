@@ -1,5 +1,4 @@
 // Does a job under a fenced lock. Run: node lock.mjs [STEPS]
-import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { call, Refused } from "./store.mjs";
@@ -10,7 +9,7 @@ class LockLost extends Error {}
 /** Waits for the lock, renews it while `job` runs, and releases it. */
 async function withLock(name, job) {
   let deadline = performance.now() + ttl;
-  const owner = `${hostname()}:${process.pid}:${randomBytes(8).toString("hex")}`; // unique, because equal owners share the lock
+  const owner = `${hostname()}:${process.pid}`; // a label for "kvctl locks"
   let { lease, token } = await call("POST", `/v1/locks/${name}`, { body: JSON.stringify({ ttl: `${ttl}ms`, owner, detached: true }) });
 
   const renewals = setInterval(async () => {

@@ -58,7 +58,7 @@ class Lock:
 
     def __enter__(self):
         self._deadline = time.monotonic() + self.ttl
-        owner = f"{socket.gethostname()}:{os.getpid()}:{os.urandom(8).hex()}"  # unique, because equal owners share the lock
+        owner = f"{socket.gethostname()}:{os.getpid()}"  # a label for "kvctl locks"
         claim = json.load(request("POST", f"/v1/locks/{self.name}", json.dumps({"ttl": f"{self.ttl}s", "owner": owner, "detached": True})))
         self._lease, self.token = claim["lease"], claim["token"]
         self._released = threading.Event()

@@ -40,8 +40,8 @@ public sealed record LeaseList(IReadOnlyList<LeaseInfo> Leases, bool? More = nul
 /// <param name="Ttl">The time to live of the lock's lease: a duration of at least <c>1s</c>.</param>
 /// <param name="Wait">How long to wait for the lock, as a duration; <c>0s</c> does not wait.</param>
 /// <param name="Owner">
-/// The caller's name. If an owner with this name already holds the lock, the request returns the existing fencing
-/// token.
+/// A label that operators see. Callers with the same label still wait for each other. To retry a request, send it again
+/// with the same <c>Idempotency-Key</c>.
 /// </param>
 /// <param name="Detached">
 /// True to get a response at once. The caller then keeps its place in the lock's queue without holding a connection

@@ -22,6 +22,9 @@ public enum RulesVersion
     /// <summary>The version of 1.0.0-rc.2, the oldest that this build runs. Older directories are refused.</summary>
     Oldest = 19,
 
+    /// <summary>The version of 1.0.0. A lock's owner is only a label.</summary>
+    V20 = 20,
+
     /// <summary>The newest version that this build supports.</summary>
-    Latest = Oldest,
+    Latest = V20,
 }

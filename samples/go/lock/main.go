@@ -3,7 +3,6 @@ package main
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"log"
@@ -20,12 +19,8 @@ var errLost = errors.New("lost the lock")
 
 // withLock waits for the lock, renews it while job runs, and releases it. The context ends if the lock is lost.
 func withLock(name string, job func(held context.Context, token int64) error) error {
-	id := make([]byte, 8)
-	if _, err := rand.Read(id); err != nil {
-		return err
-	}
 	host, _ := os.Hostname()
-	owner := fmt.Sprintf("%s:%d:%x", host, os.Getpid(), id) // unique, because equal owners share the lock
+	owner := fmt.Sprintf("%s:%d", host, os.Getpid()) // a label for "kvctl locks"
 	sent := time.Now()
 	claim, err := store.Call("POST", "/v1/locks/"+name, fmt.Sprintf(`{"ttl":"%dms","owner":%q,"detached":true}`, ttl.Milliseconds(), owner), nil)
 	if err != nil {

@@ -70,8 +70,7 @@ public sealed class LockOptions
 
     /// <summary>
     /// A label that operators see; at most 900 bytes of UTF-8. The lock's owner is <c>HOST:PID:RANDOM</c>, or
-    /// <c>LABEL (HOST:PID:RANDOM)</c>. So two callers cannot hold the lock at the same time, even if they use the same
-    /// label.
+    /// <c>LABEL (HOST:PID:RANDOM)</c>. Callers with the same label still wait for each other.
     /// </summary>
     public string? Owner { get; init; }
 

@@ -12,10 +12,7 @@ namespace RaftStore.Kv.Commands;
 /// queue already, it keeps its place, and its key is written only if the value changes.
 /// </summary>
 /// <param name="Name">The lock's name.</param>
-/// <param name="Owner">
-/// The owner of a new lease; see <see cref="KvLease.LockOwner"/>. If a claim has this non-empty owner, its lease is
-/// used instead.
-/// </param>
+/// <param name="Owner">The label of a new lease; see <see cref="KvLease.LockOwner"/>.</param>
 /// <param name="TtlMs">
 /// The time to live of the claim's lease, in milliseconds. With a <see cref="Lease"/>, 0 leaves that lease as it is.
 /// </param>
@@ -47,7 +44,7 @@ public readonly record struct AcquireLockCommand(byte[] Name, string Owner, long
     /// <inheritdoc/>
     public static byte Kind => 12;
 
-    /// <summary>The id of the claim's lease; 0 to use the owner's lease, or else a new one.</summary>
+    /// <summary>The id of the claim's lease; 0 for a new one.</summary>
     public long Lease { get; init; }
 
     /// <summary>
@@ -193,11 +190,12 @@ public readonly record struct AcquireLockCommand(byte[] Name, string Owner, long
     }
 
     /// <summary>
-    /// The lease that the command names, or else the lease of its owner's claim; 0 if a new lease is needed.
+    /// The lease that the command names; 0 if a new lease is needed. Under the rules of version 19, a request shares
+    /// the claim that has its owner.
     /// </summary>
     private long FindLease(KvState state)
     {
-        if (Lease != 0)
+        if (Lease != 0 || state.Rules >= RulesVersion.V20)
         {
             return Lease;
         }

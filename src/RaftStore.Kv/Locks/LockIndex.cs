@@ -85,7 +85,7 @@ public sealed class LockIndex
         }
     }
 
-    /// <summary>An owner's claim on a lock; null if there is none, or if the owner is empty.</summary>
+    /// <summary>An owner's claim on a lock, for rules version 19; null if there is none, or if it is empty.</summary>
     internal LockClaim? FindOwned(ReadOnlySpan<byte> name, string owner)
     {
         int position = ~_owned.IndexOf(Probe(name, long.MinValue) with { Owner = owner });

@@ -8,9 +8,9 @@ namespace RaftStore.Services.Locks;
 
 /// <summary>Takes locks and wins elections for the callers of both APIs (ADR 48). Thread-safe.</summary>
 /// <remarks>
-/// A claim is a key in a lock's queue; the first claim holds the lock. A retry shares its claim with the request that
-/// it repeats, which may still run on another node. One rule keeps the two from harming each other: a request that
-/// gives up deletes the claim only if no later request has asked for it.
+/// A claim is a key in a lock's queue; the first claim holds the lock. A retry names the same idempotency key or lease
+/// as the request that it repeats, and shares its claim. That request may still run on another node. One rule keeps the
+/// two from harming each other: a request that gives up deletes the claim only if no later request has asked for it.
 /// <para>
 /// A ticket is one request's share in a claim. Its request number is 0 if that request created the claim, and otherwise
 /// the log index at which it asked. A request joins the queue, waits for its turn, and leaves if it gives up. If the
@@ -64,7 +64,10 @@ internal sealed class LockService(
         long revision = result.Parts is [var repeated] ? repeated.Revision : result.Revision;
         LockTicket ticket = new(AcquireLockCommand.ClaimOf(result), AcquireLockCommand.RequestOf(result), revision);
         call.Audit?.Lease = ticket.Claim.Lease;
-        return new LockOutcome(ticket, AcquireLockCommand.IsHolder(result));
+
+        // A retry gets the remembered result of its first attempt, whose claim may have ended since.
+        bool isHolder = AcquireLockCommand.IsHolder(result) && View?.Locks.Find(ticket.Claim) is not null;
+        return new LockOutcome(ticket, isHolder);
     }
 
     /// <summary>
@@ -122,14 +125,7 @@ internal sealed class LockService(
         {
             // The result may be the remembered one of an earlier request, so this request must ask for the claim
             // itself.
-            LockOutcome repeated = await RepeatAsync(call, outcome.Ticket.Claim, request.TtlMs);
-            if (outcome.IsHolder && repeated.Problem == ClaimLost)
-            {
-                // A retry gets the first result, even if the lock has been released since.
-                return outcome;
-            }
-
-            outcome = repeated;
+            outcome = await RepeatAsync(call, outcome.Ticket.Claim, request.TtlMs);
         }
 
         while (outcome.Ticket is { } ticket)

@@ -1,6 +1,7 @@
 using System.Globalization;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Reads;
+using RaftStore.Kv.State;
 using RaftStore.Kv.Store;
 using RaftStore.Kv.Tests.Support;
 
@@ -61,13 +62,15 @@ public sealed class KvStoreDeterminismTests
     }
 
     [Theory]
-    [InlineData(0, "2e8d047a611f60673a6d8937ecfa9207")]
-    [InlineData(4, "61950e4591aa9fc4fcfd2b18503d0185")]
-    public void Apply_FixedLog_GivesGoldenHash(int transactOneIn, string hash)
+    [InlineData(RulesVersion.Oldest, 0, "2e8d047a611f60673a6d8937ecfa9207")]
+    [InlineData(RulesVersion.Oldest, 4, "61950e4591aa9fc4fcfd2b18503d0185")]
+    [InlineData(RulesVersion.V20, 0, "2e1742ca767286f60f45c36c1d547927")]
+    [InlineData(RulesVersion.V20, 4, "fb0b32a8a85e05ecfce8bed708cbd536")]
+    public void Apply_FixedLog_GivesGoldenHash(RulesVersion rules, int transactOneIn, string hash)
     {
         // The hash may change only together with the rules version, which is part of it. Otherwise nodes of two builds
         // would disagree.
-        KvView view = Run(seed: 4, _ => true, transactOneIn).Current;
+        KvView view = Run(seed: 4, _ => true, transactOneIn, rules).Current;
         Assert.Equal(hash, view.Hash);
     }
 
@@ -101,9 +104,14 @@ public sealed class KvStoreDeterminismTests
         Assert.All(store.RecordedHashes, recorded => Assert.Matches("^[0-9a-f]{32}$", recorded.Hash));
     }
 
-    private static KvStore Run(int seed, Func<int, bool> publishes, int transactOneIn = 4)
+    private static KvStore Run(
+        int seed,
+        Func<int, bool> publishes,
+        int transactOneIn = 4,
+        RulesVersion rules = RulesVersion.Latest
+    )
     {
-        KvStore store = Bytes.Store(BriefHistory);
+        KvStore store = new(new KvState(BriefHistory) { Rules = rules });
         RandomCommands commands = new(seed, keys: 60) { TransactOneIn = transactOneIn };
         for (int index = 1; index <= 3_300; index++)
         {

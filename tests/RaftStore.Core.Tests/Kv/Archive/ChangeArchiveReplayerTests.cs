@@ -357,7 +357,7 @@ public sealed class ChangeArchiveReplayerTests
 
         Assert.StartsWith(
             "52534B5643484753"
-                + "130000000B000000"
+                + "140000000B000000"
                 + "0100000000000000"
                 + "0200000000000000"
                 + "0200000000000000"

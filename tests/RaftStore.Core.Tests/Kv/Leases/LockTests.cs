@@ -76,8 +76,23 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void Lock_SameOwner_GetsItsTokenAgain()
+    public void Lock_SameOwner_WaitsLikeAnyOther()
     {
+        KvResult first = Acquire("a");
+
+        KvResult refused = Acquire("a", waits: false, ttlMs: 1000);
+        KvResult second = Acquire("a", ttlMs: 1000);
+
+        Assert.Equal((KvStatus.LockHeld, false), (refused.Status, AcquireLockCommand.IsHolder(second)));
+        Assert.Equal([first.Lease!.Value.Id, second.Lease!.Value.Id], Claims().Select(claim => claim.Lease));
+        Assert.Equal(5000, _store.Current.Table<LeasesView>().Find(first.Lease.Value.Id)!.TtlMs);
+    }
+
+    [Fact]
+    public void Lock_SameOwnerUnderRules19_GetsItsTokenAgain()
+    {
+        _store = KvStore.ForNewLog();
+        Apply(new UpgradeRulesCommand(RulesVersion.Oldest).Encode().Span);
         KvResult first = Acquire("a");
         Acquire("b");
 
@@ -93,7 +108,7 @@ public sealed class LockTests
         KvResult waiting = Acquire("b");
         Acquire("c");
 
-        KvResult again = Acquire("b", ttlMs: 9000);
+        KvResult again = AskAgain(waiting, ttlMs: 9000);
 
         Assert.Equal(["a", "b", "c"], Claims().Select(claim => claim.Owner));
         Assert.Equal((waiting.Revision, waiting.Revision + 1), (Claims().ElementAt(1).ModRevision, again.Revision));
@@ -127,7 +142,8 @@ public sealed class LockTests
     public void Leave_OfASharedClaim_WorksOnlyForItsLastRequest()
     {
         Acquire("a");
-        KvResult[] requests = [Acquire("b"), Acquire("b"), Acquire("b")];
+        KvResult waiting = Acquire("b");
+        KvResult[] requests = [waiting, AskAgain(waiting), AskAgain(waiting)];
         StoredItem key = requests[0].Previous!.Value;
 
         IEnumerable<KvStatus> left = requests.Select(request =>
@@ -146,7 +162,7 @@ public sealed class LockTests
         Acquire("a");
         KvResult waiting = Acquire("b");
 
-        Assert.Equal(KvStatus.LockHeld, Acquire("b", waits: false).Status);
+        Assert.Equal(KvStatus.LockHeld, AskAgain(waiting, waits: false).Status);
         Assert.Equal(waiting.Revision, Claims().Last().ModRevision);
     }
 
@@ -435,6 +451,13 @@ public sealed class LockTests
 
     private KvResult Acquire(string owner, bool waits = true, long ttlMs = 5000) =>
         Apply(new AcquireLockCommand(Job, owner, ttlMs, waits).Encode().Span);
+
+    private KvResult AskAgain(KvResult claim, bool waits = true, long ttlMs = 5000) =>
+        Apply(
+            new AcquireLockCommand(Job, Owner: "", ttlMs, waits) { Lease = claim.Lease!.Value.Id }
+                .Encode()
+                .Span
+        );
 
     /// <param name="lease">The id of a new lease; 0 for none.</param>
     private KvResult PutWithLease(string key, long lease, string value = "")

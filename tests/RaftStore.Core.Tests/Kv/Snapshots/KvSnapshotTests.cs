@@ -428,7 +428,8 @@ public sealed class KvSnapshotTests
     private static KvStore SmallStore()
     {
         // A key with history, a deleted one, a recreated one, and a compacted revision above zero.
-        KvStore store = Bytes.Store(new KvLimits { HistoryAgeMs = 100, MinHistoryRevisions = 1 });
+        KvLimits limits = new() { HistoryAgeMs = 100, MinHistoryRevisions = 1 };
+        KvStore store = new(new KvState(limits) { Rules = RulesVersion.Oldest });
         byte[][] log =
         [
             PutCommand.Encode("a"u8, "1"u8),

@@ -16,10 +16,7 @@ public sealed class LockApiTests(OneNode node) : IClassFixture<OneNode>
     {
         string target = "/v1/locks/" + OneNode.Key() + "/a%20b";
         JsonNode first = await OkAsync(PostAsync(target, """{"ttl":"60s","owner":"one"}"""));
-        Assert.Equal(
-            (long)first["token"]!,
-            (long)(await OkAsync(PostAsync(target, """{"owner":"one","wait":"0s"}""")))["token"]!
-        );
+        await ProblemAssert.IsAsync(ProblemType.LockHeld, await PostAsync(target, """{"owner":"one","wait":"0s"}"""));
 
         Task<HttpResponseMessage> waiting = PostAsync(target, """{"ttl":"60s","wait":"60s","owner":"two"}""");
         await WaitingAsync(target, 1);
@@ -83,7 +80,7 @@ public sealed class LockApiTests(OneNode node) : IClassFixture<OneNode>
         string target = "/v1/locks/" + OneNode.Key();
         await OkAsync(PostAsync(target, """{"ttl":"60s"}"""));
         using CancellationTokenSource gone = new();
-        Task<HttpResponseMessage> waiting = PostAsync(target, """{"ttl":"60s","wait":"60s"}""", gone.Token);
+        Task<HttpResponseMessage> waiting = PostAsync(target, """{"ttl":"60s","wait":"60s"}""", once: null, gone.Token);
         await WaitingAsync(target, 1);
 
         await gone.CancelAsync();
@@ -93,15 +90,16 @@ public sealed class LockApiTests(OneNode node) : IClassFixture<OneNode>
     }
 
     [Fact]
-    public async Task Lock_OtherRequestOfTheSameOwnerLeaves_IsKept()
+    public async Task Lock_RetryLeavesAfterTheFirstRequestGotIt_IsKept()
     {
         string target = "/v1/locks/" + OneNode.Key();
+        string once = Guid.NewGuid().ToString("N");
         JsonNode before = await OkAsync(PostAsync(target, """{"ttl":"60s"}"""));
-        Task<HttpResponseMessage> first = PostAsync(target, """{"ttl":"60s","wait":"60s","owner":"me"}""");
+        Task<HttpResponseMessage> first = PostAsync(target, """{"ttl":"60s","wait":"60s"}""", once);
         await WaitingAsync(target, 1);
         int inFlight = await InFlightAsync();
         using CancellationTokenSource gone = new();
-        Task<HttpResponseMessage> second = PostAsync(target, """{"ttl":"60s","wait":"60s","owner":"me"}""", gone.Token);
+        Task<HttpResponseMessage> second = PostAsync(target, """{"ttl":"60s","wait":"60s"}""", once, gone.Token);
         await Eventually.HoldsAsync("the second request waits", async () => await InFlightAsync() == inFlight + 1);
 
         await OkAsync(node.SendAsync(HttpMethod.Delete, $"{target}?token={before["token"]}"));
@@ -114,53 +112,45 @@ public sealed class LockApiTests(OneNode node) : IClassFixture<OneNode>
         Assert.Equal((long)held["token"]!, (long)(await OkAsync(node.Client.GetAsync(target)))["token"]!);
     }
 
-    // Defect: the claim ended while its lease lived on. The first request did not notice, and waited for a free lock
-    // until its time was over.
+    // Defect: the claim ended while its lease lived on. The request did not notice, and waited for a free lock until
+    // its time was over.
     [Fact]
-    public async Task Lock_OtherRequestEndsAClaimWhoseLeaseHasKeys_FirstJoinsAgain()
+    public async Task Lock_WaitersKeyIsDeleted_JoinsAgain()
     {
-        string target = "/v1/locks/" + OneNode.Key();
+        string name = OneNode.Key();
+        string target = "/v1/locks/" + name;
         JsonNode before = await OkAsync(PostAsync(target, """{"ttl":"60s"}"""));
-        Task<HttpResponseMessage> first = PostAsync(target, """{"ttl":"9s","wait":"60s","owner":"me"}""");
+        Task<HttpResponseMessage> waiting = PostAsync(target, """{"ttl":"9s","wait":"60s"}""");
         await WaitingAsync(target, 1);
-        JsonNode leases = await OkAsync(node.Client.GetAsync("/v1/leases"));
-        long lease = leases["leases"]!
-            .AsArray()
-            .Where(one => (string?)one!["ttl"] == "9s")
-            .Max(one => long.Parse((string)one!["id"]!));
-        await OkAsync(PutAsync($"{OneNode.Key()}?lease={lease}", "v"));
+        JsonNode locks = await OkAsync(node.Client.GetAsync("/v1/locks?prefix=" + name));
+        long lease = long.Parse((string)locks["locks"]![0]!["waiters"]![0]!["lease"]!);
 
-        await ProblemAssert.IsAsync(
-            ProblemType.LockHeld,
-            await PostAsync(target, """{"ttl":"9s","wait":"10ms","owner":"me"}""")
-        );
+        await OkAsync(node.SendAsync(HttpMethod.Delete, $"/v1/kv/{name}/{lease:x}"));
         await OkAsync(node.SendAsync(HttpMethod.Delete, $"{target}?token={before["token"]}"));
 
-        await OkAsync(first);
+        await OkAsync(waiting);
     }
 
     [Fact]
-    public async Task Lock_RepeatedWithIdempotencyKey_GivesTheFirstResultAndNoOtherLock()
+    public async Task Lock_RepeatedWithIdempotencyKey_GivesItsTokenOnlyWhileItHolds()
     {
-        string key = OneNode.Key();
+        string target = "/v1/locks/" + OneNode.Key();
         string once = Guid.NewGuid().ToString("N");
-        JsonNode first = await OkAsync(TakeAsync(key));
-        Assert.Equal((long)first["token"]!, (long)(await OkAsync(TakeAsync(key)))["token"]!);
-        await ProblemAssert.IsAsync(ProblemType.KeyReused, await TakeAsync(key + "other"));
-        await OkAsync(node.SendAsync(HttpMethod.Delete, $"/v1/locks/{key}?token={first["token"]}"));
+        JsonNode first = await OkAsync(PostAsync(target, """{"ttl":"60s"}""", once));
+        JsonNode again = await OkAsync(PostAsync(target, """{"ttl":"60s"}""", once));
+        Assert.Equal((long)first["token"]!, (long)again["token"]!);
+        await ProblemAssert.IsAsync(ProblemType.KeyReused, await PostAsync(target + "x", """{"ttl":"60s"}""", once));
+        await OkAsync(node.SendAsync(HttpMethod.Delete, $"{target}?token={first["token"]}"));
 
-        Assert.Equal((long)first["token"]!, (long)(await OkAsync(TakeAsync(key)))["token"]!);
-        await ProblemAssert.IsAsync(ProblemType.LockNotHeld, await node.Client.GetAsync("/v1/locks/" + key));
-
-        Task<HttpResponseMessage> TakeAsync(string name)
-        {
-            HttpRequestMessage request = new(HttpMethod.Post, "/v1/locks/" + name)
-            {
-                Content = new StringContent("""{"ttl":"60s"}""", Encoding.UTF8, "application/json"),
-            };
-            request.Headers.Add("Idempotency-Key", once);
-            return node.Client.SendAsync(request);
-        }
+        await ProblemAssert.IsAsync(ProblemType.LockNotHeld, await PostAsync(target, """{"ttl":"60s"}""", once));
+        using HttpResponseMessage detached = await PostAsync(target, """{"ttl":"60s","detached":true}""", once);
+        JsonNode claim = JsonNode.Parse(await detached.Content.ReadAsStringAsync())!;
+        Assert.Equal((HttpStatusCode.Accepted, 0), (detached.StatusCode, (long?)claim["token"] ?? 0));
+        await ProblemAssert.IsAsync(
+            ProblemType.LockNotHeld,
+            await node.Client.GetAsync($"{target}?lease={claim["lease"]}")
+        );
+        await ProblemAssert.IsAsync(ProblemType.LockNotHeld, await node.Client.GetAsync(target));
     }
 
     [Fact]
@@ -288,10 +278,16 @@ public sealed class LockApiTests(OneNode node) : IClassFixture<OneNode>
     private async Task<HttpResponseMessage> PostAsync(
         string target,
         string body,
+        string? once = null,
         CancellationToken cancellationToken = default
     )
     {
         using StringContent content = new(body, Encoding.UTF8, "application/json");
+        if (once is not null)
+        {
+            content.Headers.Add("Idempotency-Key", once);
+        }
+
         return await node.Client.PostAsync(target, content, cancellationToken);
     }
 
