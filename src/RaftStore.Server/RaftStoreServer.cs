@@ -288,6 +288,7 @@ public sealed class RaftStoreServer : IAsyncDisposable
 
         await _node.CatchUpAsync(Stopping);
         backups?.Start();
+        Supervisor.Start(Job.RejoinCleanup, _host.DiscardOldCopyAsync);
         Supervisor.Start(Job.Quota, () => quota.RunAsync(Stopping));
         Supervisor.Start(Job.IssuerRefresh, () => issuers.RunAsync(Stopping));
     }

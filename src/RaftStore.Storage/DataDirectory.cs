@@ -178,6 +178,15 @@ public sealed class DataDirectory : IDisposable
 
     private IFileSystem Files => _guard ?? _files;
 
+    private string SetAsidePath => DurableFiles.Combine(Path, SetAsideName);
+
+    /// <summary>
+    /// True while the data that was set aside may be the only complete copy: the node has not joined again, or it is a
+    /// read replica that has not called <see cref="DiscardSetAside"/> yet.
+    /// </summary>
+    private bool NeedsSetAside =>
+        Identity is null or { IsReadReplica: true } && ReadIdentityFile(_files, SetAsidePath) is not null;
+
     /// <summary>
     /// Returns the file system through which a running node must use this directory, so that its files stay at their
     /// paths. It is valid until this object is disposed. The directory must have an identity.
@@ -289,23 +298,24 @@ public sealed class DataDirectory : IDisposable
     }
 
     /// <summary>
-    /// Clears the directory for a new member. A read replica's data is deleted. Any other member's is moved to
-    /// <see cref="SetAsideName"/>, in place of an earlier copy. The caller must first close the log and the snapshots.
-    /// This is atomic even across a crash, because the next <see cref="Open"/> finishes it.
+    /// Clears the directory for a new member. The caller must first close the log and the snapshots. This is atomic
+    /// even across a crash, because the next <see cref="Open"/> finishes it.
     /// </summary>
+    /// <param name="keepsCopy">
+    /// True to move the data to <see cref="SetAsideName"/>, in place of an earlier copy. A read replica that has not
+    /// caught up keeps the earlier copy instead. False to delete both.
+    /// </param>
     /// <exception cref="StorageIoException">The directory may or may not have been cleared.</exception>
-    public void Erase()
+    public void Erase(bool keepsCopy = true)
     {
-        string aside = DurableFiles.Combine(Path, SetAsideName);
-        if (_files.DirectoryExists(aside))
+        if (!keepsCopy || !NeedsSetAside)
         {
-            DirectoryReplacement.DeleteTree(_files, aside);
-            _files.SyncDirectory(Path);
+            DiscardSetAside();
         }
 
-        if (!Identity!.IsReadReplica)
+        if (keepsCopy)
         {
-            _files.CreateDirectory(aside);
+            _files.CreateDirectory(SetAsidePath);
             _files.SyncDirectory(Path);
         }
 
@@ -313,6 +323,27 @@ public sealed class DataDirectory : IDisposable
         _files.SyncDirectory(Path);
         Identity = null;
         FinishErasing(_files, Path);
+    }
+
+    /// <summary>Opens the data that <see cref="Erase"/> has set aside, for a recovery.</summary>
+    /// <returns>Null if there is none, or if this directory's own data has replaced it.</returns>
+    public DataDirectory? OpenSetAside() => NeedsSetAside ? Open(_files, SetAsidePath, requiresLog: false, Keys) : null;
+
+    /// <summary>
+    /// Deletes the data that <see cref="Erase"/> has set aside. Data of another cluster is only renamed, because this
+    /// directory does not replace it. A crash leaves all of the data under its name, or none.
+    /// </summary>
+    /// <exception cref="StorageIoException">The data may or may not be gone.</exception>
+    public void DiscardSetAside()
+    {
+        DiscardReplacement();
+        if (_files.DirectoryExists(SetAsidePath))
+        {
+            ClusterId cluster = (ReadIdentityFile(_files, SetAsidePath) ?? Identity!).Cluster;
+            _files.Rename(SetAsidePath, cluster == Identity!.Cluster ? ReplacementPath : $"{SetAsidePath}-{cluster}");
+            _files.SyncDirectory(Path);
+            DiscardReplacement();
+        }
     }
 
     /// <summary>Makes an identity durable.</summary>
@@ -472,8 +503,9 @@ public sealed class DataDirectory : IDisposable
 
     private static void FinishErasing(IFileSystem files, string path)
     {
+        // The identity is moved last, so a folder that has one is a complete copy, and stays as it is.
         string aside = DurableFiles.Combine(path, SetAsideName);
-        if (files.DirectoryExists(aside))
+        if (files.DirectoryExists(aside) && ReadIdentityFile(files, aside) is null)
         {
             string[] kept = [WalName, SnapshotsName, InstanceName, QuarantineMarker.Name, OlderCopyName];
             foreach (string name in kept)
@@ -573,7 +605,7 @@ public sealed class DataDirectory : IDisposable
             ?? files
                 .ListDirectories(path)
                 .FirstOrDefault(name =>
-                    name != LostAndFound
+                    name is not (LostAndFound or DirectoryReplacement.PendingName or DirectoryReplacement.TemporaryName)
                     && !name.StartsWith(DirectoryReplacement.ArchivePrefix, StringComparison.Ordinal)
                 );
         if (foreign is not null)

@@ -20,7 +20,8 @@ internal static class DirectoryReplacement
     /// <summary>How the name of each archive begins.</summary>
     internal const string ArchivePrefix = "before-";
 
-    private const string PendingName = "recovery";
+    /// <summary>Where the new contents are from the commit until they are in place.</summary>
+    internal const string PendingName = "recovery";
 
     /// <summary>True if a replacement is committed but not finished.</summary>
     internal static bool IsPending(IFileSystem files, string path) =>

@@ -357,6 +357,28 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
         Running is { } running ? _removals.LeaveIfWantedAsync(running) : Task.CompletedTask;
 
     /// <summary>
+    /// Deletes the data that a read replica had before it joined again, once its new copy is durable. Call this after
+    /// the node has caught up. Any other member keeps its old data.
+    /// </summary>
+    public async Task DiscardOldCopyAsync()
+    {
+        // A node may apply entries before they are on its own disk.
+        long caughtUpIndex = StartedReplica.Status.AppliedIndex;
+        while (StartedReplica.Status.DurableIndex < caughtUpIndex)
+        {
+            await DelayAsync(_settings.HeartbeatMs, Stopping);
+        }
+
+        lock (_lifecycle)
+        {
+            if (IsReadReplica && Volatile.Read(ref _stopping) is null)
+            {
+                _directory!.DiscardSetAside();
+            }
+        }
+    }
+
+    /// <summary>
     /// Finishes pending work within <paramref name="limit"/>, then syncs and closes the node. Calling this method again
     /// waits for the shutdown that is already in progress.
     /// </summary>
@@ -720,7 +742,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
         {
             try
             {
-                directory.Erase();
+                directory.Erase(keepsCopy: !_removals.DeletesData);
             }
             catch (StorageIoException failure)
             {

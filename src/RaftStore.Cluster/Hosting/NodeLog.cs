@@ -355,11 +355,7 @@ internal static partial class NodeLog
     )]
     public static partial void Evicted(ILogger log, string source, string folder);
 
-    [LoggerMessage(
-        2370,
-        LogLevel.Warning,
-        "This read replica was removed from its cluster ({Source}). It deletes its data, and {Next}"
-    )]
+    [LoggerMessage(2370, LogLevel.Warning, "This read replica was removed from its cluster ({Source}). It {Next}")]
     public static partial void ReadReplicaRemoved(ILogger log, string source, string next);
 
     [LoggerMessage(

@@ -21,8 +21,11 @@ internal sealed class RemovalHandler(NodeHost host, ServerSettings settings, ILo
     /// </summary>
     public bool WantsToRestart { get; private set; }
 
-    /// <summary>True for a removed read replica, and for a removed node that joins again.</summary>
-    public bool ErasesDirectory => IsRemoved && (WantsToRestart || settings.IsReadReplica);
+    /// <summary>True for a read replica that was removed on purpose. Any other node keeps a copy of its data.</summary>
+    public bool DeletesData { get; private set; }
+
+    /// <summary>True if the node deletes its data, or was removed and joins again.</summary>
+    public bool ErasesDirectory => IsRemoved && (WantsToRestart || DeletesData);
 
     private bool IsRemoved => Volatile.Read(ref _isRemoved) != 0;
 
@@ -82,8 +85,14 @@ internal sealed class RemovalHandler(NodeHost host, ServerSettings settings, ILo
             // Do not rejoin if an operator removed this read replica. The leader automatically removes only
             // disconnected read replicas. A replica that received its own removal entry was connected, so an operator
             // must have removed it.
-            WantsToRestart = host.Replica?.Status.IsRemoved != true && !host.Stopping.IsCancellationRequested;
-            NodeLog.ReadReplicaRemoved(log, removal.Source, WantsToRestart ? "joins again" : "stops");
+            bool isStopping = host.Stopping.IsCancellationRequested;
+            DeletesData = host.Replica?.Status.IsRemoved == true || (isStopping && settings.LeavesOnStop);
+            WantsToRestart = !DeletesData && !isStopping;
+            NodeLog.ReadReplicaRemoved(
+                log,
+                removal.Source,
+                DeletesData ? "deletes its data, and stops" : "joins again, and keeps its data until it has caught up"
+            );
         }
         else if (!removal.IsEviction)
         {

@@ -80,6 +80,9 @@ public sealed record Job(string Name, JobKind Kind)
     /// <summary>Looks for initial members, for members that have moved, and for other clusters.</summary>
     public static readonly Job Discovery = new("discovery", JobKind.Side);
 
+    /// <summary>Deletes the old data of a read replica that has joined again.</summary>
+    public static readonly Job RejoinCleanup = new("rejoin cleanup", JobKind.Side);
+
     /// <summary>Puts this node's new addresses into the member list.</summary>
     public static readonly Job AddressUpdate = new("address update", JobKind.Side);
 

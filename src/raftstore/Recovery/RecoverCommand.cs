@@ -154,7 +154,8 @@ internal static class RecoverCommand
     {
         IFileSystem files = FileSystems.Default;
         using DataDirectory directory = Open(path, keyFile);
-        if (directory.Identity is { IsReadReplica: true } replica && !acceptsReadReplica)
+        using DataDirectory? setAside = directory.OpenSetAside();
+        if ((setAside ?? directory).Identity is { IsReadReplica: true } replica && !acceptsReadReplica)
         {
             throw new DataDirectoryException(
                 path,
@@ -164,7 +165,12 @@ internal static class RecoverCommand
             );
         }
 
-        QuorumLossRecovery state = QuorumLossRecovery.Read(files, directory, beforeIndex ?? long.MaxValue);
+        // A read replica that is joining again has two copies. Its new one may have caught up a moment ago.
+        DataDirectory[] copies =
+            setAside is null || directory.Identity is null ? [setAside ?? directory] : [directory, setAside];
+        QuorumLossRecovery state = copies
+            .Select(copy => QuorumLossRecovery.Read(files, copy, beforeIndex ?? long.MaxValue))
+            .MaxBy(copy => copy.Last.Index)!;
         bool mayLoseEntries = state.Damage is { MayLoseEntries: true };
         long lastKnownIndex = state.Damage?.LastLostIndex ?? state.Last.Index;
 
@@ -228,7 +234,9 @@ internal static class RecoverCommand
         output.WriteLine(
             $"""
             Done. Cluster {plan.Cluster} has one member, {plan.Name}; its revision continues from {plan.Revision}.
-            The old data is in {directory.ArchivePath(plan.Cluster)}: delete it when you no longer need it.
+            The old data is in {(
+                state.Identity == setAside?.Identity ? setAside.Path : directory.ArchivePath(plan.Cluster)
+            )}: delete it when you no longer need it.
             Start it:  {plan.StartCommand(path, keyFile)}
             """
         );

@@ -11,6 +11,7 @@ namespace RaftStore.Storage.Tests;
 public sealed class DirectoryReplacementTests
 {
     private const string Root = "data/n2";
+    private const string Aside = $"{Root}/{DataDirectory.SetAsideName}";
 
     private static readonly ClusterId Coming = new(0xFEDCBA9876543210);
 
@@ -80,46 +81,151 @@ public sealed class DirectoryReplacementTests
     [InlineData(false, true)]
     [InlineData(true, false)]
     [InlineData(true, true)]
-    public void Erase_CrashAtAnyOperation_LeavesEverythingInPlaceOrNothing(bool isPowerCut, bool isReadReplica)
+    public void Erase_CrashAtAnyOperation_LeavesEverythingInPlaceOrSetAside(bool isPowerCut, bool isReadReplica)
     {
-        NodeIdentity identity = DataDirectoryTests.Identity();
-        if (isReadReplica)
+        NodeIdentity identity = isReadReplica ? ReadReplica(instance: 7) : DataDirectoryTests.Identity();
+        HashSet<bool> seen = [];
+        foreach (ScriptedDisk disk in Crashes(isPowerCut, Prepare, directory => directory.Erase()))
         {
-            Member[] members = [.. identity.InitialMembers.Members];
-            Member replica = members[1] with { IsReadReplica = true, Instance = 7 };
-            identity = identity with { InitialMembers = new([members[0]], [], [replica], NodeId.None), Instance = 7 };
+            using DataDirectory directory = DataDirectory.Open(disk, Root);
+            seen.Add(directory.Identity is null);
+            using DataDirectory? copy = directory.OpenSetAside();
+            AssertIsWhole(disk, copy ?? directory, identity);
         }
 
-        string aside = $"{Root}/{DataDirectory.SetAsideName}";
+        Assert.Equal(2, seen.Count);
+
+        void Prepare(ScriptedDisk disk)
+        {
+            Make(disk, Root, identity);
+            if (!isReadReplica)
+            {
+                Make(disk, Aside, identity with { Name = "earlier" });
+            }
+        }
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Erase_ReadReplicaHasNotCaughtUp_KeepsTheEarlierCopyThroughAnyCrash(bool isPowerCut)
+    {
         HashSet<bool> seen = [];
-        for (int first = 1; first <= 40; first++)
+        foreach (ScriptedDisk disk in Crashes(isPowerCut, MakeRejoining, directory => directory.Erase()))
+        {
+            using DataDirectory directory = DataDirectory.Open(disk, Root);
+            seen.Add(directory.Identity is null);
+            using DataDirectory? copy = directory.OpenSetAside();
+            AssertIsWhole(disk, copy!, ReadReplica(instance: 7));
+        }
+
+        Assert.Equal(2, seen.Count);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void DiscardSetAside_CrashAtAnyOperation_LeavesAWholeCopyOrNone(bool isPowerCut)
+    {
+        HashSet<bool> seen = [];
+        foreach (ScriptedDisk disk in Crashes(isPowerCut, MakeRejoining, directory => directory.DiscardSetAside()))
+        {
+            using DataDirectory directory = DataDirectory.Open(disk, Root);
+            using (DataDirectory? copy = directory.OpenSetAside())
+            {
+                seen.Add(copy is null);
+                AssertIsWhole(disk, copy ?? directory, ReadReplica(instance: copy is null ? 8u : 7u));
+            }
+
+            directory.DiscardSetAside();
+            Assert.Equal(["snapshots", "wal"], disk.ListDirectories(Root).Order());
+        }
+
+        Assert.Equal(2, seen.Count);
+    }
+
+    [Fact]
+    public void DiscardSetAside_ReplicaHasJoinedAnotherCluster_KeepsTheCopyUnderAnotherName()
+    {
+        ScriptedDisk disk = new();
+        NodeIdentity old = ReadReplica(instance: 7);
+        Make(disk, Root, old with { Cluster = Coming });
+        Make(disk, Aside, old);
+        using DataDirectory directory = DataDirectory.Open(disk, Root);
+
+        directory.DiscardSetAside();
+
+        Assert.Null(directory.OpenSetAside());
+        using DataDirectory kept = DataDirectory.Open(disk, $"{Aside}-{old.Cluster}");
+        AssertIsWhole(disk, kept, old);
+    }
+
+    [Fact]
+    public void Erase_WithoutACopy_DeletesTheEarlierOneToo()
+    {
+        ScriptedDisk disk = new();
+        MakeRejoining(disk);
+        using DataDirectory directory = DataDirectory.Open(disk, Root);
+
+        directory.Erase(keepsCopy: false);
+
+        Assert.Equal([$"{Root}/LOCK"], disk.Paths);
+    }
+
+    [Fact]
+    public void Erase_AfterARecovery_LeavesADirectoryThatOpens()
+    {
+        ScriptedDisk disk = Prepared(out _);
+        using (DataDirectory recovered = DataDirectory.Open(disk, Root))
+        {
+            recovered.CommitReplacement();
+            recovered.Erase();
+        }
+
+        using DataDirectory directory = DataDirectory.Open(disk, Root);
+
+        Assert.Null(directory.Identity);
+    }
+
+    private static NodeIdentity ReadReplica(ulong instance)
+    {
+        NodeIdentity identity = DataDirectoryTests.Identity();
+        Member[] members = [.. identity.InitialMembers.Members];
+        Member replica = members[1] with { IsReadReplica = true, Instance = instance };
+        return identity with { InitialMembers = new([members[0]], [], [replica], NodeId.None), Instance = instance };
+    }
+
+    private static void MakeRejoining(ScriptedDisk disk)
+    {
+        Make(disk, Root, ReadReplica(instance: 8));
+        Make(disk, Aside, ReadReplica(instance: 7));
+    }
+
+    private static void AssertIsWhole(ScriptedDisk disk, DataDirectory directory, NodeIdentity expected)
+    {
+        Assert.Equal((expected.Name, expected.Instance), (directory.Identity!.Name, directory.Identity.Instance));
+        Assert.NotNull(SnapshotStore.Open(disk, directory.SnapshotPath, expected.Cluster).Latest);
+    }
+
+    /// <summary>The disks after a crash at each operation of a change, and another one during the next start.</summary>
+    private static IEnumerable<ScriptedDisk> Crashes(
+        bool isPowerCut,
+        Action<ScriptedDisk> prepare,
+        Action<DataDirectory> change
+    )
+    {
+        for (int first = 1; first <= 44; first++)
         {
             for (int second = 1; second <= 16; second++)
             {
                 ScriptedDisk disk = new();
-                Make(disk, Root, identity);
-                Make(disk, aside, identity with { Cluster = Coming });
+                prepare(disk);
                 Random random = new((first * 1000) + second);
-                Crash(disk, first, isPowerCut, random, directory => directory.Erase());
+                Crash(disk, first, isPowerCut, random, change);
                 Crash(disk, second, isPowerCut: true, random, _ => { });
-
-                using DataDirectory directory = DataDirectory.Open(disk, Root);
-                seen.Add(directory.Identity is null);
-                if (directory.Identity is null && isReadReplica)
-                {
-                    Assert.Equal([$"{Root}/LOCK"], disk.Paths);
-                    continue;
-                }
-
-                // The copy that is kept is a whole data directory, and has replaced the earlier one.
-                using DataDirectory? copy = directory.Identity is null ? DataDirectory.Open(disk, aside) : null;
-                DataDirectory whole = copy ?? directory;
-                Assert.Equal(identity.Cluster, whole.Identity!.Cluster);
-                Assert.NotNull(SnapshotStore.Open(disk, whole.SnapshotPath, identity.Cluster).Latest);
+                yield return disk;
             }
         }
-
-        Assert.Equal(2, seen.Count);
     }
 
     private static ScriptedDisk Prepared(out byte[] oldIdentity)
