@@ -66,7 +66,7 @@ internal sealed class WatchBatch
                 unflushedBytes = 0;
             }
 
-            await stream.WriteAsync(_responses[i].Response, cancellationToken);
+            await stream.WriteWholeAsync(_responses[i].Response, cancellationToken);
         }
 
         _watches.ForEach(static watch => watch.ReleaseMessages());

@@ -669,7 +669,7 @@ internal sealed class WatchSession : IAsyncDisposable
                 if (behind is null)
                 {
                     _notifiedRevision = revision;
-                    await _responses.WriteAsync(
+                    await _responses.WriteWholeAsync(
                         new WatchResponse { Header = _host.HeaderAt(revision), WatchId = NoWatch },
                         _end.Token
                     );

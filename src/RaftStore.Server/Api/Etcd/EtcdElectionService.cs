@@ -134,7 +134,7 @@ internal sealed class EtcdElectionService(
             if (version.ModRevision != sentRevision)
             {
                 sentRevision = version.ModRevision;
-                await responses.WriteAsync(
+                await responses.WriteWholeAsync(
                     new LeaderResponse { Header = node.HeaderAt(Math.Max(revision, sentRevision)), Kv = version },
                     call.Cancelled
                 );

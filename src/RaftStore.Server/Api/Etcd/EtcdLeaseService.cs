@@ -114,7 +114,7 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
                 );
                 if (!failed.IsCancellationRequested)
                 {
-                    await responses.WriteAsync(response, call.Cancelled);
+                    await responses.WriteWholeAsync(response, call.Cancelled);
                 }
             }
             catch (Exception exception)

@@ -65,7 +65,10 @@ internal sealed partial class EtcdSnapshotService(
             {
                 ReadOnlyMemory<byte> blob = piece.Slice(sent, Math.Min(BlobBytes, piece.Length - sent));
                 permissions.Demand(call.Service);
-                using Deadline stalled = new(BackupService.StallTimeout, node.Host.Time, cutOff.Token);
+
+                // Only a stall or a dropped state cuts a write, because that resets the stream without a status.
+                cutOff.Token.ThrowIfCancellationRequested();
+                using Deadline stalled = new(BackupService.StallTimeout, node.Host.Time, captured.Dropped);
                 SnapshotResponse response = new()
                 {
                     Header = node.HeaderAt(captured.View.Revision),
