@@ -604,7 +604,7 @@ internal sealed record ServerSettings(FlagSet Flags)
             FlagGroup.Etcd,
             "etcd-version",
             new Version(3, 6, 5),
-            "The version reported to etcd's clients, for tools that require another one. It changes no behaviour."
+            "The version reported to etcd's clients, for tools that require another one. It also decides the code with which a learner refuses."
         );
 
     public int EtcdProgressMs { get; init; } =

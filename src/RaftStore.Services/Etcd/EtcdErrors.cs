@@ -74,7 +74,15 @@ internal static class EtcdErrors
     public static RpcException CredentialEnded() =>
         Of(StatusCode.Unavailable, "the credential of this stream has ended; log in again");
 
-    public static RpcException IsLearner() => Of(StatusCode.Unavailable, "rpc not supported for learner");
+    /// <summary>
+    /// etcd 3.6 changed the code of this error. A client tries another member only if it gets the code of its own
+    /// version.
+    /// </summary>
+    public static RpcException IsLearner(Version reported) =>
+        Of(
+            reported >= new Version(3, 6) ? StatusCode.FailedPrecondition : StatusCode.Unavailable,
+            "rpc not supported for learner"
+        );
 
     public static RpcException NotLeader() => Precondition("not leader");
 

@@ -55,7 +55,7 @@ internal sealed class EtcdInterceptor(
             && members.Find(node.Id) is { AutoPromote: false, IsReadReplica: false }
         )
         {
-            throw EtcdErrors.IsLearner();
+            throw EtcdErrors.IsLearner(settings.EtcdVersion);
         }
 
         CheckLeader(context);
