@@ -6,8 +6,8 @@ namespace RaftStore.Node.Reads;
 
 /// <summary>
 /// Serves linearizable reads with ReadIndex (thesis §6.4). One ReadIndex is pending at a time. Reads that arrive
-/// meanwhile share the next ReadIndex, because a read must not use a ReadIndex requested before its arrival. Event loop
-/// only.
+/// meanwhile share the next ReadIndex, because a read must not use a ReadIndex requested before its arrival. Any later
+/// one confirms it, even one that was given up as overdue. Event loop only.
 /// </summary>
 internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, Applier applier) : LoopComponent
 {
@@ -25,6 +25,9 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
     private WaiterList<ReadWaiter> _waiting = new();
     private WaiterList<ReadWaiter> _pending = new();
     private ReadId? _pendingId;
+
+    // The id of the last ReadIndex request. Ids count up from a random start, so they give the order of the requests.
+    private long _lastId = (long)context.Ids.Next();
 
     // The leader and the term of the last ReadIndex request.
     private (NodeId Leader, long Term) _asked;
@@ -109,6 +112,7 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
             return;
         }
 
+        read.FirstReadId = _lastId + 1;
         context.Deadlines.Add(read);
         _waiting.Add(read);
     }
@@ -148,7 +152,7 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
             return;
         }
 
-        ReadId id = new((long)context.Ids.Next());
+        ReadId id = new(++_lastId);
 
         // No read is pending, so the swap makes the waiting reads pending, and leaves none waiting.
         SwapLists();
@@ -159,33 +163,38 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
     }
 
     /// <summary>
-    /// Handles a confirmed ReadIndex. The waiting reads complete once the confirmed index is applied.
+    /// Handles a confirmed ReadIndex. The reads that arrived before its request complete once its index is applied.
     /// </summary>
     public void IndexConfirmed(ConfirmedRead read)
     {
-        if (_pendingId != read.Id)
+        // Between a failure and the next request, the oldest reads are waiting again.
+        WaiterList<ReadWaiter> oldest = IsReadIndexPending ? _pending : _waiting;
+        WaiterList<ReadWaiter> group = new();
+        while (oldest.First?.FirstReadId <= read.Id.Value)
         {
-            return;
+            group.Add(oldest.RemoveFirst()!);
         }
 
-        _pendingId = null;
+        if (_pending.Count == 0)
+        {
+            _pendingId = null;
+        }
+
         if (read.Index <= applier.Last.Index)
         {
-            FinishAll(_pending, RefusalReason.None);
+            FinishAll(group, RefusalReason.None);
             return;
         }
 
         if (_confirmed.Count < MaxConfirmedGroups)
         {
-            WaiterList<ReadWaiter> group = _pending;
-            _pending = new WaiterList<ReadWaiter>();
             _confirmed.Add(new ConfirmedReadBatch(read.Index, group));
             return;
         }
 
         ConfirmedReadBatch last = _confirmed[^1];
         _confirmed[^1] = last with { Index = Math.Max(last.Index, read.Index) };
-        MoveAll(_pending, last.Reads);
+        MoveAll(group, last.Reads);
     }
 
     /// <summary>

@@ -6,6 +6,9 @@ internal sealed class ReadWaiter(WaiterPool<ReadWaiter> pool) : PooledCompletion
     /// <summary>The revision to wait for; 0 if the read waits for a ReadIndex instead.</summary>
     public long Revision { get; set; }
 
+    /// <summary>The id of the first ReadIndex request after this read arrived.</summary>
+    public long FirstReadId { get; set; }
+
     /// <summary>Distinguishes reads that wait for the same revision; unique while the read waits.</summary>
     public long RevisionOrder { get; set; }
 

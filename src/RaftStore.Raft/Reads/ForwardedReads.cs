@@ -8,6 +8,9 @@ internal sealed class ForwardedReads(CoreState state)
 {
     private readonly List<PendingRead> _pending = [];
 
+    // The latest reads that failed as overdue. Behind a slow link, their responses are still on the way.
+    private readonly List<ReadId> _overdue = [];
+
     // True once a heartbeat or a response has arrived. Both use the same connection.
     private bool _canHearLeader;
 
@@ -30,17 +33,15 @@ internal sealed class ForwardedReads(CoreState state)
         state.Output.Send(new ReadIndexRequest(state.Id, leader, state.Term, id));
     }
 
-    /// <summary>Handles the leader's response. A response for an unknown read is ignored.</summary>
+    /// <summary>Handles the leader's response, even an overdue one. One for an unknown read is ignored.</summary>
     public void OnResponse(ReadIndexResponse response)
     {
         _canHearLeader = true;
-        int position = _pending.FindIndex(pending => pending.Id == response.Id);
-        if (position < 0)
+        if (_pending.RemoveAll(pending => pending.Id == response.Id) == 0 && !_overdue.Remove(response.Id))
         {
             return;
         }
 
-        _pending.RemoveAt(position);
         if (response.Index < 0)
         {
             Fail(response.Id);
@@ -65,8 +66,8 @@ internal sealed class ForwardedReads(CoreState state)
     }
 
     /// <summary>
-    /// Fails reads that have waited for half the minimum election timeout. The ReadIndex request or its response was
-    /// probably lost, so the caller retries the read with a new id. A working leader responds within one round trip.
+    /// Fails reads that have waited for half the minimum election timeout. The ReadIndex request or its response may
+    /// be lost, so the caller retries the read with a new id. If the response is only late, it still confirms the read.
     /// </summary>
     public void FailOverdue()
     {
@@ -77,10 +78,12 @@ internal sealed class ForwardedReads(CoreState state)
         )
         {
             Fail(_pending[overdue].Id);
+            _overdue.Add(_pending[overdue].Id);
             overdue++;
         }
 
         _pending.RemoveRange(0, overdue);
+        _overdue.RemoveRange(0, Math.Max(0, _overdue.Count - state.Options.MaxPendingReads));
     }
 
     /// <summary>

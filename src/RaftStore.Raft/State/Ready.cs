@@ -41,7 +41,7 @@ public sealed class PersistRequest
 /// <summary>A read with a confirmed index: it may be served once that index is applied.</summary>
 public readonly record struct ConfirmedRead(ReadId Id, long Index);
 
-/// <summary>A read whose index could not be confirmed.</summary>
+/// <summary>A read whose index was not confirmed. If the response is only late, a confirmation follows.</summary>
 public readonly record struct FailedRead(ReadId Id);
 
 /// <summary>A message that must not be sent until the given persist request is durable.</summary>

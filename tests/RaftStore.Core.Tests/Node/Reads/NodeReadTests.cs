@@ -90,6 +90,41 @@ public sealed class NodeReadTests
         Assert.Equal(RefusalReason.None, cluster.Await(second));
     }
 
+    [Fact]
+    public void ConfirmRead_ResponseIsOverdue_ConfirmsOnlyTheReadsFromBeforeItsRequest()
+    {
+        ReplicaCluster cluster = new(3);
+        TestNode leader = cluster.RunUntilLeader();
+        TestNode follower = cluster.Followers[0];
+        cluster.Run(300);
+        List<byte[]> held = [];
+        cluster.Filter = (_, to, _, frame) =>
+        {
+            // No time passes before the first response, so no other frame precedes it. Byte 12 is a frame's type.
+            bool holdsBack = to == follower.Id && (held.Count == 0 || frame[12] == held[0][12]);
+            if (holdsBack)
+            {
+                held.Add(frame);
+            }
+
+            return !holdsBack;
+        };
+        ValueTask<RefusalReason> first = Confirm(cluster, follower);
+        cluster.Settle();
+        ValueTask<RefusalReason> second = Confirm(cluster, follower);
+        cluster.Run(700);
+
+        cluster.Replay(leader.Id, follower.Id, PeerChannel.Control, held[0]);
+        cluster.Settle();
+        Assert.Equal(RefusalReason.None, ReplicaCluster.Result(first));
+        Assert.False(second.IsCompleted);
+
+        // The response to the second request is lost, so the follower soon asks again.
+        cluster.Filter = null;
+        cluster.Run(600);
+        Assert.Equal(RefusalReason.None, ReplicaCluster.Result(second));
+    }
+
     // Defect: the second read waited for the next tick, up to 10 ms.
     [Fact]
     public void ConfirmRead_DuringAConfirmationOnASleepingLoop_CompletesWithoutAnyTimePassing()

@@ -268,6 +268,19 @@ public sealed class ReadIndexTests
         Assert.Equal(id, Assert.Single(node.Failed));
     }
 
+    [Fact]
+    public void Follower_ResponseOverdue_StillConfirmsOnce()
+    {
+        Driver node = new Driver().Following(2, 1);
+        ReadId id = node.ReadIndex();
+        node.Elapse(700);
+
+        node.Step(new ReadIndexResponse(N2, N1, 1, id, 5));
+        node.Step(new ReadIndexResponse(N2, N1, 1, id, 6));
+
+        Assert.Equal(new ConfirmedRead(id, 5), Assert.Single(node.Confirmed));
+    }
+
     // A follower that waits for the index must learn of the commit at once, not with the next heartbeat.
     [Fact]
     public void RemoteRead_CommitUnknownThere_IsSentWithTheResponse()
