@@ -95,6 +95,15 @@ internal sealed class ConnectionLimiter(ILogger log, Func<(int Count, string Sou
         }
     }
 
+    private bool IsCrowded(IPAddress address)
+    {
+        lock (_gate)
+        {
+            int maxCount = limit().Count;
+            return _byAddress.GetValueOrDefault(address)?.Count > maxCount - (maxCount / 32);
+        }
+    }
+
     private void Release(ConnectionSlot slot)
     {
         lock (_gate)
@@ -121,6 +130,12 @@ internal sealed class ConnectionLimiter(ILogger log, Func<(int Count, string Sou
         public ConnectionContext Connection => connection;
 
         public bool IsBusy => Volatile.Read(ref _requests) > 0;
+
+        /// <summary>
+        /// True if this address has all but the last thirty-second of the connections. Those are not for watches: a
+        /// busy connection is never evicted for its own address, so none would be left for a renewal.
+        /// </summary>
+        public bool IsCrowded => limiter.IsCrowded(address);
 
         /// <summary>When a request last began or ended, by <see cref="Environment.TickCount64"/>.</summary>
         public long UsedMs { get; private set; } = Environment.TickCount64;

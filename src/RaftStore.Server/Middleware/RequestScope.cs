@@ -10,6 +10,7 @@ using RaftStore.Server.Requests;
 using RaftStore.Server.Responses;
 using RaftStore.Server.Telemetry;
 using RaftStore.Services.Audit;
+using RaftStore.Services.Watches;
 
 namespace RaftStore.Server.Middleware;
 
@@ -22,6 +23,7 @@ internal sealed class RequestScope(
     RequestValidator validator,
     NodeStateGuard nodeState,
     AccessControl access,
+    WatchService watches,
     CommonHeaders common,
     RequestTelemetry telemetry,
     InternalErrorReporter internalErrors
@@ -62,6 +64,14 @@ internal sealed class RequestScope(
                 request.Problem = validator.Check(context, request);
                 request.Problem ??= await nodeState.CheckAsync(context, request);
                 request.Problem ??= await access.CheckAsync(context, request);
+                if (request.Policy is { IsLongRunning: true, IsKeepAlive: false } && slot is { IsCrowded: true })
+                {
+                    request.Problem ??= watches.Refuse(
+                        request.Caller,
+                        "This address has too many connections. End some watches."
+                    );
+                }
+
                 if (request.Problem is null)
                 {
                     await handler(context);

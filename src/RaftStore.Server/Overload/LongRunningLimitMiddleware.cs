@@ -10,11 +10,13 @@ namespace RaftStore.Server.Overload;
 /// </summary>
 /// <remarks>
 /// Such streams may be only seven eighths of a connection's. If they were all, the client could not send the write or
-/// the unlock that they wait for.
+/// the unlock that they wait for. Leaked watches must not end a lease, so keep-alives may use another sixteenth. A
+/// keep-alive that does not fit into the resident pool stays in the transfer pool, like a short request.
 /// </remarks>
 internal sealed class LongRunningLimitMiddleware(RequestDelegate next, MemoryBudget budget, WatchService watches)
 {
     private readonly int _maxStreams = budget.Shares.MaxStreams / 8 * 7;
+    private readonly int _maxWithKeepAlives = budget.Shares.MaxStreams / 16 * 15;
 
     /// <summary>Counts the request while it runs, if its endpoint is long-running.</summary>
     public Task InvokeAsync(HttpContext context) =>
@@ -27,17 +29,18 @@ internal sealed class LongRunningLimitMiddleware(RequestDelegate next, MemoryBud
         ApiRequest request = ApiRequest.Of(context);
         long bytes = StreamMemory.BytesOf(context, request.Target);
         using MemoryPermit? permit = request.Memory.TryAcquire(MemoryUse.Watch, bytes);
-        request.Memory.AddWork(-bytes);
+        long movedBytes = permit?.Bytes ?? 0;
+        request.Memory.AddWork(-movedBytes);
         try
         {
-            if (streams.Add(1) > _maxStreams)
+            if (streams.Add(1) > (request.Policy.IsKeepAlive ? _maxWithKeepAlives : _maxStreams))
             {
-                request.Problem = new Problem(
-                    ProblemType.Overloaded,
+                request.Problem = watches.Refuse(
+                    request.Caller,
                     $"This connection already has {_maxStreams} watches and other requests that wait. Open another connection."
                 );
             }
-            else if (permit is null)
+            else if (permit is null && !request.Policy.IsKeepAlive)
             {
                 request.Problem = watches.Refuse(request.Caller);
             }
@@ -48,7 +51,7 @@ internal sealed class LongRunningLimitMiddleware(RequestDelegate next, MemoryBud
         }
         finally
         {
-            request.Memory.AddWork(bytes);
+            request.Memory.AddWork(movedBytes);
             streams.Add(-1);
         }
     }

@@ -112,6 +112,9 @@ internal sealed record EndpointPolicy
     /// <summary>True if a request may wait for other requests, as watches and locks do.</summary>
     public bool IsLongRunning { get; init; }
 
+    /// <summary>True for a stream that renews leases. It is admitted even if watches have used up their room.</summary>
+    public bool IsKeepAlive { get; init; }
+
     /// <summary>
     /// True for an endpoint of etcd's API. etcd's clients do not retry a rejected write. To avoid rejecting etcd
     /// requests, a node delays them during startup and keeps serving them during shutdown. Each etcd request also

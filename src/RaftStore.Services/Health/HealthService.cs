@@ -1,6 +1,7 @@
 using RaftStore.Cluster.Bootstrap;
 using RaftStore.Contracts;
 using RaftStore.Kv;
+using RaftStore.Kv.History;
 using RaftStore.Node;
 using RaftStore.Raft.Membership;
 using RaftStore.Services.Audit;
@@ -8,6 +9,7 @@ using RaftStore.Services.Auth;
 using RaftStore.Services.Backup;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Status;
+using RaftStore.Services.Watches;
 using static RaftStore.Contracts.HealthImpacts;
 
 namespace RaftStore.Services.Health;
@@ -26,6 +28,7 @@ internal sealed class HealthService(
     Authenticator authenticator,
     Authorizer permissions,
     IssuerKeys issuers,
+    WatchService watches,
     AuditLog? audit = null,
     BackupScheduler? backups = null,
     KeyFileMonitor? keyFiles = null
@@ -56,6 +59,9 @@ internal sealed class HealthService(
 
     /// <summary>A few queued requests of one client are normal during a burst.</summary>
     private const int ManyQueued = 10;
+
+    /// <summary>Kubernetes keeps five minutes of history, so that its paged lists can end.</summary>
+    private const int ShortHistoryMs = 300_000;
 
     private const string FreeMemory =
         "Raise its --max-memory, or delete keys. kvctl status --wide shows what uses the memory.";
@@ -224,6 +230,15 @@ internal sealed class HealthService(
                 () => FindGreedyClient(status),
                 "Other clients still get their share. Make that client send fewer requests at once, or see docs/size-and-share-a-cluster.md."
             ),
+            new(
+                "limits",
+                Warning,
+                () =>
+                    watches.RefusedClient is { } client
+                        ? new("A client has too many open watches or streams", client)
+                        : null,
+                "Make it close those that it no longer needs, or raise --max-memory."
+            ),
             Advise(
                 "memory",
                 status.HasMemory == true && memory.UsedBytes >= memory.LimitBytes * HighMemoryUse,
@@ -248,6 +263,12 @@ internal sealed class HealthService(
         HealthCheck[] restricted =
         [
             Advise("limits", IsStoreFilling(), "The store uses 80 % of its quota, or more", MakeSpace),
+            Advise(
+                "history",
+                IsHistoryShort(),
+                "History is too short: the store has room for less than five minutes, so paged lists and watches may fail as compacted",
+                "Delete keys, or raise --max-memory or the setting historyPercent."
+            ),
             Advise(
                 "limits",
                 node.View?.Table<QuotasView>().All.Any(IsNearlyFull) == true,
@@ -359,6 +380,19 @@ internal sealed class HealthService(
     private bool IsStoreFilling() =>
         node.View is { } view
         && QuotaUsage.Of(view, settings.QuotaBytes) is { Percent: >= HighUse * 100, IsNearlyFull: false };
+
+    /// <summary>True if lack of space, and not a compaction that somebody asked for, has left little history.</summary>
+    private bool IsHistoryShort()
+    {
+        using KvReader? reader = node.Host.Replica?.OpenReader();
+        if (reader?.View is not { EvictedRevision: > 0 } view || view.EvictedRevision < view.CompactedRevision)
+        {
+            return false;
+        }
+
+        return view.CompactedRevision == view.Revision
+            || node.Host.LeaderTimeMs - reader.TimeAfter(view.CompactedRevision) < ShortHistoryMs;
+    }
 
     private HealthFault? FindPlaintext(NodeStatus status)
     {

@@ -20,7 +20,18 @@ internal sealed class WatchService(
     /// <summary>The memory of an idle watch, without its keys.</summary>
     private const int WatchBytes = 2 << 10;
 
+    /// <summary>How long <see cref="RefusedClient"/> names a client, so that an operator has time to look.</summary>
+    private const int RefusalShownMs = 600_000;
+
     private readonly WatchHub _hub = new(host, maxStalenessMs: 2L * settings.MaxElectionTimeoutMs);
+    private long _refusedMs;
+
+    /// <summary>The client that was last refused for lack of room; null if none was lately.</summary>
+    public string? RefusedClient
+    {
+        get => host.Clock.NowMs - _refusedMs < RefusalShownMs ? field : null;
+        private set;
+    }
 
     /// <summary>The size of the changes that are buffered for slow watches, in bytes.</summary>
     public long BacklogBytes => _hub.BacklogBytes;
@@ -122,11 +133,17 @@ internal sealed class WatchService(
     private static bool MayResume(WatchOwner? owner, KvView view, long after) =>
         owner is { ResumesUnchangedKeys: true } && after >= view.ResumableRevision;
 
-    /// <summary>The error for a watch or a stream that does not fit into <see cref="MemoryBudget.Resident"/>.</summary>
-    public Problem Refuse(in Caller caller) =>
-        new(
+    /// <summary>Returns the error for a watch or a stream that has no room, and records its client.</summary>
+    /// <param name="reason">Null if it does not fit into <see cref="MemoryBudget.Resident"/>.</param>
+    public Problem Refuse(in Caller caller, string? reason = null)
+    {
+        _refusedMs = host.Clock.NowMs;
+        RefusedClient = $"{caller.Name ?? "a client"} at {caller.From}";
+        return new(
             ProblemType.Overloaded,
-            "This client has used its share of the node's memory for connections and watches: "
-                + $"{host.Budget.Resident.HeldBy(caller.Client) >> 10} KiB (--max-memory). End some, or use another node."
+            reason
+                ?? "This client has used its share of the node's memory for connections and watches: "
+                    + $"{host.Budget.Resident.HeldBy(caller.Client) >> 10} KiB (--max-memory). End some, or use another node."
         );
+    }
 }

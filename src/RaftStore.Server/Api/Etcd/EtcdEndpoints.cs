@@ -95,11 +95,12 @@ internal sealed class EtcdEndpoints(
             "/kv/lease/revoke"
         );
         etcd.DuplexStream(
-            EtcdMethods.LeaseKeepAlive,
-            RequiredPermission.Authenticated,
-            leases.KeepAliveAsync,
-            "/lease/keepalive"
-        );
+                EtcdMethods.LeaseKeepAlive,
+                RequiredPermission.Authenticated,
+                leases.KeepAliveAsync,
+                "/lease/keepalive"
+            )
+            .WithPolicy(policy => policy with { IsKeepAlive = true });
         etcd.Unary(
             EtcdMethods.LeaseTimeToLive,
             RequiredPermission.Authenticated,

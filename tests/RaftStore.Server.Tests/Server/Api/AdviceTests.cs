@@ -1,3 +1,4 @@
+using System.Security.Cryptography;
 using System.Text.Json;
 using RaftStore.Contracts;
 using RaftStore.Server.Tests.Support;
@@ -99,6 +100,27 @@ public sealed class AdviceTests
             "limits: The store uses 80 % of its quota, or more. Delete keys",
             Assert.Single(AdviceOf(server, Calm))
         );
+    }
+
+    [Fact]
+    public async Task Advice_HistoryIsDroppedForSpace_SaysThatItIsTooShortUntilSomebodyCompacts()
+    {
+        await using TestServer server = await TestServer.StartReadyAsync();
+        using EtcdCaller etcd = new(server.BaseAddress);
+        await server.SetAsync("quotaBytes", 1_000_000);
+        await etcd.PutAsync("k", "first");
+        await etcd.PutAsync("k", "second");
+        Assert.Empty(AdviceOf(server, Calm));
+
+        long revision = 0;
+        for (int i = 0; i < 40; i++)
+        {
+            revision = await etcd.PutAsync("k", RandomNumberGenerator.GetHexString(20_000));
+        }
+
+        Assert.StartsWith("history: History is too short", Assert.Single(AdviceOf(server, Calm)));
+        await KvctlAsync(server, "compact", $"{revision}");
+        Assert.Empty(AdviceOf(server, Calm));
     }
 
     [Fact]

@@ -177,6 +177,87 @@ public sealed class WatchMemoryTests : IAsyncLifetime
         await etcd.PutAsync("other", "v");
     }
 
+    [Fact]
+    public async Task KeepAlive_WatchesHaveUsedTheConnectionsStreams_RenewsAndTheClientIsNamed()
+    {
+        EtcdCaller etcd = Own(new EtcdCaller(_server.BaseAddress, sharesOneConnection: true));
+        await Concurrently.RunAsync(Budget.Shares.MaxStreams / 8 * 7, _ =>
+            CreateAsync(Own(etcd.Open(EtcdMethods.Watch)), "k")
+        );
+        Assert.DoesNotContain("open watches", await DoctorAsync());
+        await Assert.ThrowsAsync<RpcException>(Own(etcd.Open(EtcdMethods.Watch)).NextAsync);
+
+        await AssertRenewsAsync(etcd);
+
+        Assert.Contains("too many open watches or streams: a client at 127.0.0.1", await DoctorAsync());
+    }
+
+    [Fact]
+    public async Task KeepAlive_WatchesHaveUsedTheClientsMemory_RenewsOnAnyConnection()
+    {
+        Assert.False((await CreateAsync(Own(_etcd.Open(EtcdMethods.Watch)), "k")).Canceled);
+        Budget.Resident.Exhaust();
+        await Assert.ThrowsAsync<RpcException>(Own(_etcd.Open(EtcdMethods.Watch)).NextAsync);
+
+        await AssertRenewsAsync(_etcd);
+        await AssertRenewsAsync(Own(new EtcdCaller(_server.BaseAddress)));
+
+        Assert.Contains("a client at 127.0.0.1", await DoctorAsync());
+    }
+
+    [Fact]
+    public async Task KeepAlives_Leaked_LeaveRoomForOtherRequests()
+    {
+        EtcdCaller etcd = Own(new EtcdCaller(_server.BaseAddress, sharesOneConnection: true));
+        long lease = await etcd.GrantAsync(3600);
+        await Concurrently.RunAsync(Budget.Shares.MaxStreams / 16 * 15, _ => RenewAsync(etcd, lease));
+
+        await Assert.ThrowsAsync<RpcException>(Own(etcd.Open(EtcdMethods.LeaseKeepAlive)).NextAsync);
+
+        await etcd.PutAsync("other", "v");
+    }
+
+    [Fact]
+    public async Task Renewal_HttpWatchesHaveUsedTheConnections_FindsOne()
+    {
+        const int Connections = 64;
+        await using TestServer server = await TestServer.StartReadyAsync(("connection-limit", $"{Connections}"));
+        using HttpClient client = new() { BaseAddress = server.BaseAddress };
+        using StringContent grant = new("""{"ID":7,"TTL":3600}""");
+        (await client.PostAsync("/v3/lease/grant", grant)).EnsureSuccessStatusCode().Dispose();
+
+        List<HttpResponseMessage> watches = [];
+        while (watches.Count < Connections && watches.All(watch => watch.IsSuccessStatusCode))
+        {
+            watches.Add(Own(await client.GetAsync("/v1/watch?key=k", HttpCompletionOption.ResponseHeadersRead)));
+        }
+
+        await ProblemAssert.IsAsync(ProblemType.Overloaded, watches[^1]);
+        using HttpResponseMessage renewal = await client.PostAsync("/v1/leases/7/keepalive", null);
+        Assert.Equal(HttpStatusCode.OK, renewal.StatusCode);
+    }
+
+    private async Task AssertRenewsAsync(EtcdCaller etcd)
+    {
+        long lease = await etcd.GrantAsync(3600);
+        Assert.Equal(3600, await RenewAsync(etcd, lease));
+        using StringContent renewal = new($$"""{"ID":"{{lease}}"}""");
+        using HttpResponseMessage gateway = await _server.Client.PostAsync("/v3/lease/keepalive", renewal);
+        Assert.Contains("3600", await gateway.Content.ReadAsStringAsync());
+    }
+
+    /// <summary>Renews a lease on a new stream, which stays open.</summary>
+    /// <returns>The TTL.</returns>
+    private async Task<long> RenewAsync(EtcdCaller etcd, long lease)
+    {
+        var renewals = Own(etcd.Open(EtcdMethods.LeaseKeepAlive));
+        await renewals.RequestStream.WriteAsync(new LeaseKeepAliveRequest { Id = lease });
+        return (await renewals.NextAsync()).Ttl;
+    }
+
+    private async Task<string> DoctorAsync() =>
+        (await InProcessKvctl.RunAsync(["doctor", "--endpoints", _server.BaseAddress.ToString()])).Item2;
+
     /// <summary>A change takes twice its value, so it does not fit.</summary>
     /// <returns>An action that restores the pool.</returns>
     private Action LeaveRoomOnlyForThePut()
