@@ -143,6 +143,9 @@ public static class RaftStoreOrleansExtensions
             settings.TypeNameHandling = TypeNameHandling.Auto;
         }
 
+        RoundTripResolver resolver = new(settings.SerializationBinder!);
+        settings.SerializationBinder = resolver;
+        settings.ContractResolver ??= resolver;
         OrleansJsonSerializerOptions options = new() { JsonSerializerSettings = settings };
         return new JsonGrainStorageSerializer(new OrleansJsonSerializer(Options.Create(options)));
     }

@@ -65,7 +65,7 @@ public sealed class RaftStoreGrainStorageOptions : RaftStoreProviderOptions, ISt
     /// <summary>
     /// Converts state to bytes. The default is the serializer that is registered under the provider's name, or else the
     /// silo's. If the silo's is Orleans' JSON serializer, it runs with a copy of the silo's settings that also writes
-    /// zeros and nulls.
+    /// zeros and nulls, reads members without a public setter, and refuses to write what it could not read back.
     /// </summary>
     public IGrainStorageSerializer GrainStorageSerializer { get; set; } = null!;
 }

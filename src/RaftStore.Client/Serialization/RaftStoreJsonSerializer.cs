@@ -11,11 +11,15 @@ namespace RaftStore.Client;
 /// </summary>
 /// <remarks>
 /// Unless you pass your own options, it includes public fields, reads names in any case, and allows NaN and infinities.
-/// Otherwise System.Text.Json behaves as documented: for example, it does not read a property without a public setter.
+/// It also reads members without a public setter. Writing a type that it could not read back throws
+/// <see cref="NotSupportedException"/>, which names the member.
 /// </remarks>
 public sealed class RaftStoreJsonSerializer : RaftStoreSerializer
 {
     private readonly JsonSerializerOptions _options;
+
+    /// <summary>Null with the caller's own options.</summary>
+    private RoundTripContracts? _contracts;
 
     /// <summary>Uses reflection, which trimmed and native applications turn off.</summary>
     public RaftStoreJsonSerializer() =>
@@ -38,18 +42,24 @@ public sealed class RaftStoreJsonSerializer : RaftStoreSerializer
     }
 
     /// <inheritdoc/>
-    protected override ByteSequence Write<T>(T value) => JsonSerializer.SerializeToUtf8Bytes(value, TypeOf<T>());
+    protected override ByteSequence Write<T>(T value)
+    {
+        _contracts?.RequireReadable(typeof(T));
+        return JsonSerializer.SerializeToUtf8Bytes(value, TypeOf<T>());
+    }
 
     /// <inheritdoc/>
     protected override T Read<T>(ByteSequence bytes) => JsonSerializer.Deserialize(bytes.Span, TypeOf<T>())!;
 
-    private static JsonSerializerOptions WithDefaults(JsonSerializerOptions options)
+    private JsonSerializerOptions WithDefaults(JsonSerializerOptions options)
     {
         // Without its fields, a tuple would be stored as {}.
         options.IncludeFields = true;
         options.PropertyNameCaseInsensitive = true;
         options.NumberHandling |= JsonNumberHandling.AllowNamedFloatingPointLiterals;
-        return options;
+        options.MakeReadOnly();
+        _contracts = new RoundTripContracts(options);
+        return new(options) { TypeInfoResolver = options.TypeInfoResolver!.WithAddedModifier(_contracts.AddSetters) };
     }
 
     [UnconditionalSuppressMessage(

@@ -1,7 +1,9 @@
 using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Options;
 using Newtonsoft.Json;
 using Orleans.Serialization;
 using Orleans.Storage;
+using RaftStore.TestKit.StoredTypes;
 
 namespace RaftStore.Orleans.Tests;
 
@@ -88,6 +90,7 @@ public sealed class DefaultSerializerTests(Stores stores)
 
         Assert.Equal(new Order(0, counter), await RoundTripAsync(silo, new Order(0, counter)));
         Assert.IsType<MarkedProduct>(await RoundTripAsync<object>(silo, new MarkedProduct(), "derived"));
+        Assert.IsType<List<MarkedProduct>>(await RoundTripAsync<object>(silo, new List<MarkedProduct>(), "generic"));
         Assert.Null(await RoundTripAsync<PlainProduct?>(silo, null, "null"));
     }
 
@@ -107,18 +110,74 @@ public sealed class DefaultSerializerTests(Stores stores)
     }
 
     [Fact]
-    public async Task State_LimitsThatTheReferenceNames_Hold()
+    public async Task State_MembersWithoutPublicSetters_ReadBackEachTime()
     {
         using IHost silo = Build();
-        PlainProduct written = new();
-        written.Sell();
+        Account account = Account.Used();
 
-        PlainProduct read = await RoundTripAsync(silo, written);
+        Account read = await RoundTripAsync(silo, await RoundTripAsync(silo, account), "again");
 
-        Assert.Equal(0, read.Sold);
-        Assert.Equal(["new", "new"], read.Tags);
-        Assert.Empty(await RoundTripAsync(silo, new Dictionary<string, string> { ["$id"] = "a" }, "dictionary"));
-        await Assert.ThrowsAsync<OrleansException>(() => RoundTripAsync<object>(silo, written, "undeclared"));
+        Assert.Equal(account.ToString(), read.ToString());
+        Assert.True(read.Limits.ContainsKey("DAY"));
+    }
+
+    [Fact]
+    public async Task State_SettableCollections_LoseInitialItemsButKeepTheirComparer()
+    {
+        using IHost silo = Build();
+        Shelf shelf = new() { Tags = ["old"], Products = [new PlainProduct()] };
+        shelf.Counts["a"] = 1;
+
+        Shelf read = await RoundTripAsync(silo, shelf);
+
+        Assert.Equal(["old"], read.Tags);
+        Assert.Equal(["new"], Shelf.DefaultTags);
+        Assert.Equal(1, read.Counts["A"]);
+        Assert.Single(read.Products);
+        Assert.Equal([1], read.Set);
+    }
+
+    [Fact]
+    public async Task Write_StateThatCouldNotBeRead_ThrowsAndStoresNothing()
+    {
+        using IHost silo = Build();
+
+        await AssertRefusedAsync(new List<Wallet> { new() }, "Wallet.Balance");
+        await AssertRefusedAsync(new Undo(), "Stack");
+        await AssertRefusedAsync<object>(new PlainProduct(), nameof(PlainProduct));
+        await AssertRefusedAsync(new Dictionary<string, string> { ["$id"] = "a" }, "$id");
+
+        async Task AssertRefusedAsync<T>(T state, string named)
+        {
+            Assert.Contains(
+                named,
+                (await Assert.ThrowsAsync<OrleansException>(() => RoundTripAsync(silo, state))).Message
+            );
+            Assert.Null(await stores.ForSilos.GetAsync(Key));
+        }
+    }
+
+    [Fact]
+    public async Task Read_StateOfOrleansOwnRules_KeepsWhatWasWritten()
+    {
+        using IHost silo = Build();
+        JsonSerializerSettings settings = new(
+            silo.Services.GetRequiredService<IOptions<OrleansJsonSerializerOptions>>().Value.JsonSerializerSettings
+        )
+        {
+            TypeNameHandling = TypeNameHandling.Auto,
+        };
+
+        Assert.Equal(Account.Used().ToString(), (await ReadAsync(Account.Used())).ToString());
+        Assert.Equal("w", (await ReadAsync(new Wallet { Name = "w" })).Name);
+
+        async Task<T> ReadAsync<T>(T written)
+        {
+            await stores.ForSilos.PutAsync(Key, JsonConvert.SerializeObject(written, typeof(T), settings));
+            GrainState<T> state = new();
+            await silo.Services.GetRequiredService<IGrainStorage>().ReadStateAsync("state", _grain, state);
+            return state.State!;
+        }
     }
 
     [Theory]
@@ -184,10 +243,17 @@ public sealed record Order(int Count, Silos.ICounterGrain Counter);
 public sealed class PlainProduct
 {
     public int Stock { get; set; } = 10;
+}
 
-    public List<string> Tags { get; } = ["new"];
+public sealed class Shelf
+{
+    public static readonly List<string> DefaultTags = ["new"];
 
-    public int Sold { get; private set; }
+    public List<string> Tags { get; set; } = DefaultTags;
 
-    public void Sell() => Sold++;
+    public Dictionary<string, int> Counts { get; set; } = new(StringComparer.OrdinalIgnoreCase);
+
+    public IReadOnlyList<PlainProduct> Products { get; set; } = [];
+
+    public IReadOnlySet<int> Set { get; set; } = new HashSet<int> { 1 };
 }

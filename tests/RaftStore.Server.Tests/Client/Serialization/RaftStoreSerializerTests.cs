@@ -48,13 +48,11 @@ public sealed partial class RaftStoreSerializerTests
     [Fact]
     public void RoundTrip_LimitsThatTheReferenceNames_Hold()
     {
-        Assert.Equal(0, RoundTrip(new Page(7)).Number);
         Assert.Equal("{}", RaftStoreSerializer.Default.Serialize<Animal>(new Dog("Rex")).ToString());
         Assert.NotSame(
             StringComparer.OrdinalIgnoreCase,
             RoundTrip(new HashSet<string>(StringComparer.OrdinalIgnoreCase)).Comparer
         );
-        Assert.Equal(1, RoundTrip(new Stack<int>([1, 2])).Peek());
 
         static T RoundTrip<T>(T value) =>
             RaftStoreSerializer.Default.Deserialize<T>(RaftStoreSerializer.Default.Serialize(value));
@@ -91,15 +89,6 @@ public sealed partial class RaftStoreSerializerTests
     private record Animal;
 
     private sealed record Dog(string Name) : Animal;
-
-    private sealed class Page
-    {
-        public Page() { }
-
-        public Page(int number) => Number = number;
-
-        public int Number { get; }
-    }
 
     internal sealed class Stock
     {
