@@ -18,8 +18,11 @@ internal sealed class ConfigurationCacheFile(string path, string prefix, RaftSto
     private readonly string _path = Path.GetFullPath(path);
     private readonly string[] _endpoints = [.. client.Endpoints.Select(endpoint => endpoint.Authority)];
 
-    /// <summary>True while the file holds the values of another cluster or prefix.</summary>
+    /// <summary>True while the file holds the values of another cluster or prefix, or unknown ones.</summary>
     private bool _isForeign;
+
+    /// <summary>True if the file may exist, but <see cref="TryLoad"/> could not read it.</summary>
+    public bool IsUnreadable { get; private set; }
 
     /// <summary>Why <see cref="TryLoad"/> returned null, as a sentence.</summary>
     public string? Problem { get; private set; }
@@ -100,11 +103,8 @@ internal sealed class ConfigurationCacheFile(string path, string prefix, RaftSto
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or JsonException)
         {
-            return Unusable(
-                e is FileNotFoundException or DirectoryNotFoundException
-                    ? "does not exist yet"
-                    : $"cannot be read ({e.Message})"
-            );
+            _isForeign = IsUnreadable = e is not (FileNotFoundException or DirectoryNotFoundException);
+            return Unusable(IsUnreadable ? $"cannot be read ({e.Message})" : "does not exist yet");
         }
 
         if (content is not { Endpoints: not null, Loaded: { Cluster: not null, Values: not null, Json: not null } })

@@ -232,12 +232,17 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
         // At startup, another cluster's values may replace the copy, unless that cluster has no keys below the prefix.
         if (
             view.Count == 0
-            && copy is { Values.Count: > 0, Cluster: var old }
-            && (old.ClusterId != cluster.ClusterId || old.Revision > cluster.Revision)
+            && (
+                _file is { IsUnreadable: true }
+                || (
+                    copy is { Values.Count: > 0, Cluster: var old }
+                    && (old.ClusterId != cluster.ClusterId || old.Revision > cluster.Revision)
+                )
+            )
         )
         {
             throw new EmptyClusterException(
-                $"The cluster has no keys below '{_prefix}', and is not the one that the last good copy came from. Restore "
+                $"The cluster has no keys below '{_prefix}', and may not be the one that the last good copy came from. Restore "
                     + "the cluster, or put the keys and restart the application. To start without values, delete the copy."
             );
         }

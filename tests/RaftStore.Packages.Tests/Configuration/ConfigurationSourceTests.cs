@@ -246,6 +246,25 @@ public sealed class ConfigurationSourceTests(SingleNode node) : IDisposable
     }
 
     [Fact]
+    public async Task Start_NoKeysAndAnUnreadableCopy_FailsAndKeepsTheCopy()
+    {
+        Directory.CreateDirectory(Path.GetDirectoryName(CopyPath)!);
+        await File.WriteAllTextAsync(CopyPath, "the only copy");
+        IConfigurationBuilder builder = new ConfigurationBuilder().AddRaftStore(
+            RaftStoreClientOptions.Parse(node.Cluster.ConnectionString),
+            _prefix,
+            options => options.LastGoodCopyPath = CopyPath
+        );
+
+        await using (File.Open(CopyPath, FileMode.Open, FileAccess.Write, FileShare.None))
+        {
+            Assert.Contains("cannot be read", Assert.Throws<InvalidOperationException>(builder.Build).Message);
+        }
+
+        Assert.Equal("the only copy", await File.ReadAllTextAsync(CopyPath));
+    }
+
+    [Fact]
     public async Task Start_Mistakes_FailAndNameThemselvesEvenIfOptional()
     {
         await using RaftStoreTestCluster cluster = await RaftStoreTestCluster.StartAsync(1);
