@@ -143,6 +143,16 @@ internal sealed class SignOnService(
                 .Distinct(),
         ];
 
+    /// <summary>
+    /// A claim that a rule needs, but that the issuer only points to (OpenID Connect Core 1.0 §5.6.2); otherwise null.
+    /// Entra ID does that above 200 groups.
+    /// </summary>
+    private static string? FindWithheldClaim(AuthIssuer issuer, JsonElement[] claims) =>
+        issuer
+            .Rules.SelectMany(rule => rule.Claims)
+            .Select(pattern => pattern.Path.Split('/')[1])
+            .FirstOrDefault(name => claims.Any(set => set.Member("_claim_names").Text(name) is not null));
+
     private string NewSecret()
     {
         Span<byte> secret = stackalloc byte[32];
@@ -271,6 +281,15 @@ internal sealed class SignOnService(
             person = person with { Roles = RolesFor(current, claims) };
             if (person.Roles.Count == 0)
             {
+                // The person may still have a role, so the earlier logins stay.
+                if (FindWithheldClaim(current, claims) is { } withheld)
+                {
+                    return AuthChangeResult.Refuse(
+                        ProblemType.Forbidden,
+                        $"The issuer has left out your claim '{withheld}', usually because it is too long. Have it send only this application's groups."
+                    );
+                }
+
                 // This also ends the logins from the time when the person had a role.
                 return old is null ? default : AuthChangeResult.Remove(rules, old);
             }

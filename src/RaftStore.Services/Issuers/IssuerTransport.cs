@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Http.Headers;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using System.Text.Json;
 using RaftStore.Contracts.Tls;
 
 namespace RaftStore.Services.Issuers;
@@ -105,7 +106,9 @@ internal sealed class HttpIssuerTransport(ServerSettings settings) : IIssuerTran
         string refusal = $"{url} responds with status {(int)status}";
         if (request.Form is not null)
         {
-            return $"{refusal} and the error {UntrustedJson.Quote(UntrustedJson.ParseObject(body)?.Text("error"))}";
+            JsonElement? error = UntrustedJson.ParseObject(body);
+            string description = UntrustedJson.Quote(error?.Text("error_description"), maxLength: 500);
+            return $"{refusal} and the error {UntrustedJson.Quote(error?.Text("error"))}: {description}";
         }
 
         if (status is HttpStatusCode.Unauthorized or HttpStatusCode.Forbidden && request.Bearer is null)

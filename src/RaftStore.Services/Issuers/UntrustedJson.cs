@@ -55,15 +55,14 @@ internal static class UntrustedJson
         !text.ContainsAnyExcept(Base64UrlDigits) && Base64Url.IsValid(text) ? Base64Url.DecodeFromChars(text) : null;
 
     /// <summary>Shortens text from a stranger for a message, and replaces what could forge a line of the log.</summary>
-    public static string Quote(string? text)
+    public static string Quote(string? text, int maxLength = 120)
     {
-        const int MaxLength = 120;
         if (text is null)
         {
             return "(none)";
         }
 
-        string shown = string.Concat(text.Take(MaxLength).Select(letter => letter is >= ' ' and <= '~' ? letter : '?'));
-        return text.Length > MaxLength ? $"'{shown}...'" : $"'{shown}'";
+        string shown = string.Concat(text.Take(maxLength).Select(letter => letter is >= ' ' and <= '~' ? letter : '?'));
+        return text.Length > maxLength ? $"'{shown}...'" : $"'{shown}'";
     }
 }
