@@ -1,8 +1,8 @@
 namespace RaftStore.Client;
 
 /// <summary>
-/// Manages users, roles, tokens and issuers. Thread-safe. Except for <see cref="IsEnabledAsync"/> and
-/// <see cref="LogInAsync"/>, all calls need the permission <c>auth</c>.
+/// Manages users, roles, tokens and issuers. Thread-safe. Except for <see cref="IsEnabledAsync"/>,
+/// <see cref="LogInAsync"/> and <see cref="LogOutAsync"/>, all calls need the permission <c>auth</c>.
 /// </summary>
 public sealed class AuthClient
 {
@@ -42,6 +42,24 @@ public sealed class AuthClient
             .RunAsync(call, ApiJson.Default.NewTokenResponse, cancellationToken)
             .ConfigureAwait(false);
         return new TokenInfo(user, Roles: [], login.Expires, login.Token);
+    }
+
+    /// <summary>
+    /// Ends the login whose token this client sends, on all nodes. A login that has already ended is no error.
+    /// </summary>
+    /// <exception cref="RaftStoreException">
+    /// The login may still be valid. Status 409: the token is not a login.
+    /// </exception>
+    public async Task LogOutAsync(CancellationToken cancellationToken = default)
+    {
+        ApiRequest call = ApiRequest.Write(HttpMethod.Post, Target + "/logout") with { IsRepeatable = true };
+        ApiResponse response = await _runner.RunAsync(call, cancellationToken).ConfigureAwait(false);
+
+        // A proxy's 401 has no type, and says nothing about the login.
+        if (response is not { Status: 401, Problem.Type: not null })
+        {
+            response.EnsureSuccess();
+        }
     }
 
     /// <summary>Lists the users.</summary>
@@ -212,7 +230,7 @@ public sealed class AuthClient
         ApiResponse response = await _runner
             .RunAsync(Change(HttpMethod.Delete, kind, name), cancellationToken)
             .ConfigureAwait(false);
-        if (response.Status == 404)
+        if (response.Code == RaftStoreErrorCode.NotFound)
         {
             return false;
         }

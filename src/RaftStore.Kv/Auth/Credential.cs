@@ -15,6 +15,12 @@ public readonly record struct Credential(long Account, long SecretRevision = Cre
     /// </summary>
     public const long NoSecret = -1;
 
+    /// <summary>The <see cref="ExpiresMs"/> of a credential that has ended, whatever the clock says.</summary>
+    public const long EndedMs = 1;
+
+    /// <summary>The hash of the caller's login token; 0 for none. The credential ends at that login's logout.</summary>
+    public UInt128 Login { get; init; }
+
     /// <summary>
     /// The issuer's key that has signed the caller's JWT; 0 without a JWT. The credential ends when that key is
     /// withdrawn.

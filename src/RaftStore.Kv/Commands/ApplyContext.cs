@@ -4,6 +4,7 @@ using RaftStore.Kv.Auth;
 using RaftStore.Kv.Locks;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.State;
+using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
 
@@ -64,7 +65,11 @@ internal sealed class ApplyContext(KvState state)
     {
         state.Account = credential.Account;
         state.Attribute(credential.Account);
-        Permissions = state.Auth.Current.PermissionsOf(credential, state.Attribution.TimeMs);
+
+        // The node that has proposed the entry may not have heard of a logout.
+        bool hasEnded =
+            credential.Login != 0 && state.Tables.Get<LoginTable>().ExpiryOf(credential.Login) <= Credential.EndedMs;
+        Permissions = state.Auth.Current.PermissionsOf(hasEnded ? default : credential, state.Attribution.TimeMs);
     }
 
     /// <summary>Resets this object for a new entry.</summary>

@@ -13,9 +13,9 @@ namespace RaftStore.Kv.Commands;
 /// <remarks>
 /// <code>
 ///  0  kind 15, format 1, flags (bit 0: a credential follows, 1: an idempotency key, 2: a fence,
-///     3: the credential is a JWT), 0
+///     3: the credential is a JWT, 4: it is a login), 0
 ///  4  the credential:       i64 the account's number, i64 the secret's revision, i64 the expiry; for a JWT,
-///                           then i64 its key and i64 its rule
+///                           then i64 its key and i64 its rule; for a login, then u128 its token's hash
 ///     the idempotency key:  i64 the acknowledged sequence number, u16 bytes of the key, the key in visible ASCII
 ///     the fence:            i64 the token, u16 bytes of the lock's name, the name as UTF-8
 ///     the command
@@ -27,8 +27,10 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
     private const byte OnceFlag = 2;
     private const byte FenceFlag = 4;
     private const byte JwtFlag = 8;
+    private const byte LoginFlag = 16;
     private const int CredentialBytes = 3 * sizeof(long);
     private const int JwtBytes = 2 * sizeof(long);
+    private const int LoginBytes = 16;
 
     /// <summary>The number and the length that come before the text of an idempotency key or a fence.</summary>
     private const int FieldBytes = sizeof(long) + sizeof(ushort);
@@ -71,6 +73,12 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
             credentialBytes += JwtBytes;
         }
 
+        if (credential.Login != 0)
+        {
+            flags |= LoginFlag;
+            credentialBytes += LoginBytes;
+        }
+
         if (guard?.OnceKey is not null)
         {
             flags |= OnceFlag;
@@ -100,6 +108,12 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
         {
             rest.WriteFields(credential.IssuerKey, credential.IssuerRule);
             rest = rest[JwtBytes..];
+        }
+
+        if (credential.Login != 0)
+        {
+            BinaryPrimitives.WriteUInt128LittleEndian(rest, credential.Login);
+            rest = rest[LoginBytes..];
         }
 
         if (guard is not null)
@@ -211,7 +225,7 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
         command = default;
 
         // After the kind and the format: at least one flag, all of them known, and no condition.
-        if (bytes is not [_, _, > 0 and <= (CredentialFlag | OnceFlag | FenceFlag | JwtFlag), 0, ..])
+        if (bytes is not [_, _, > 0 and <= (CredentialFlag | OnceFlag | FenceFlag | JwtFlag | LoginFlag), 0, ..])
         {
             return false;
         }
@@ -226,6 +240,17 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
         if ((bytes[2] & JwtFlag) != 0 && !TryReadJwt(ref rest, ref credential))
         {
             return false;
+        }
+
+        if ((bytes[2] & LoginFlag) != 0)
+        {
+            if (!BinaryPrimitives.TryReadUInt128LittleEndian(rest, out UInt128 login))
+            {
+                return false;
+            }
+
+            credential = credential with { Login = login };
+            rest = rest[LoginBytes..];
         }
 
         long acknowledged = 0;

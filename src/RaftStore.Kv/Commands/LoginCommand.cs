@@ -38,7 +38,7 @@ public readonly record struct LoginCommand(LoginSession Login, long NowMs) : ICo
     /// <inheritdoc/>
     public static byte Kind => 18;
 
-    /// <summary>Extends a login, unless it has ended.</summary>
+    /// <summary>Sets a login's expiry, unless it has ended. <see cref="Credential.EndedMs"/> logs it out.</summary>
     public static LoginCommand Extend(LoginSession login) => new(login, NowMs: 0);
 
     /// <inheritdoc/>
@@ -107,6 +107,10 @@ public readonly record struct LoginCommand(LoginSession Login, long NowMs) : ICo
             }
 
             logins.Add(Login with { UsedIndex = state.AppliedIndex });
+            if (Login.ExpiresMs == Credential.EndedMs)
+            {
+                state.Auth.Republish();
+            }
         }
 
         return entry.Unchanged(KvStatus.Done);

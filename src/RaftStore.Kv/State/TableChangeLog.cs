@@ -41,7 +41,7 @@ internal sealed class TableChangeLog(KvState state)
     {
         (AuthView auth, KvLimits limits, RulesVersion rules, long quotas) = _tables;
         if (
-            auth != state.Auth.Current
+            auth.Hash != state.Auth.Current.Hash
             || !limits.Equals(state.Limits)
             || rules != state.Rules
             || quotas != state.Quotas.LimitChanges

@@ -46,6 +46,9 @@ internal sealed class AuthTable : StateTable
         Current = new AuthView(Current.Revision + steps, isEnabled, content, _hashSum);
     }
 
+    /// <summary>Makes a new view of the same contents, so that open streams check their credentials again.</summary>
+    internal void Republish() => Current = new(Current.Revision, Current.IsEnabled, Current.Content, _hashSum);
+
     /// <summary>Replaces the table's contents.</summary>
     internal void CopyFrom(AuthTable other)
     {

@@ -23,10 +23,7 @@ const PAGES = [
 
 function App({ signOnError }) {
   const [login, setLogin] = useState(signOnError && { signOnError });
-  const endSession = () => {
-    logOut();
-    setLogin({});
-  };
+  const endSession = async () => setLogin({ signOnError: await logOut() });
   return login ? html`<${Login} ...${login} onDone=${() => setLogin(null)} />` : html`<${Dashboard} onLogOut=${endSession} />`;
 }
 
@@ -87,10 +84,12 @@ const Health = ({ alarms, isOffline }) => html`
     <//>
   </a>`;
 
+/** A page that came over https links to no http address, where its user would log in without TLS. */
 const Offline = ({ error, members = [] }) => html`
   <p class="notice bad" role="alert">
     <b>${error.message}</b> This page is out of date, and keeps retrying.
-    ${members.filter(member => /^https?:\/\//.test(member.client)).map(member => html` <a href="${member.client}/ui/">Open ${member.name}</a>`)}
+    ${members.filter(member => RegExp(`^(https:|${location.protocol})//`).test(member.client))
+      .map(member => html` <a href="${member.client}/ui/">Open ${member.name}</a>`)}
   </p>`;
 
 /** The login form replaces the page, so it must wait while a value is being edited. */

@@ -324,6 +324,28 @@ internal sealed class AuthService(
         return outcome.Problem is { } refused ? (null, refused) : (made, null);
     }
 
+    /// <summary>Ends the caller's login on all nodes. The account's other logins stay.</summary>
+    public async ValueTask<Problem?> LogOutAsync(ServiceCallContext asked)
+    {
+        Caller caller = asked.Caller;
+        if (caller.Login == 0)
+        {
+            return caller.IsAuthenticated
+                ? new Problem(
+                    ProblemType.AuthConflict,
+                    "Only a login can be logged out. Delete a machine token instead."
+                )
+                : Authorizer.LoginEnded();
+        }
+
+        // The last read waits until this node has applied the logout.
+        ServiceCallContext call = new(Caller.Cluster, RequiredPermission.Authenticated);
+        LoginSession ended = new(caller.Login, caller.Account, caller.SecretRevision, Credential.EndedMs);
+        return (await ReadAsync(asked)).Problem
+            ?? (await store.WriteAsync(call, LoginCommand.Extend(ended))).Problem
+            ?? (await ReadAsync(call)).Problem;
+    }
+
     private async ValueTask<(NewToken? Made, Problem? Problem)> AcceptJwtAsync(ServiceCallContext asked, string token)
     {
         (Caller caller, Problem? refused) = await authenticator.VerifyJwtAsync(token, asked.Caller);

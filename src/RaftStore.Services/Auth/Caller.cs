@@ -1,6 +1,7 @@
 using System.Net;
 using System.Text.Json;
 using RaftStore.Cluster.Overload;
+using RaftStore.Kv;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Issuers;
 
@@ -59,22 +60,24 @@ internal readonly record struct Caller(long Account, string? Name, IPAddress? Fr
     /// <param name="view">The node's latest state; null while it loads a snapshot.</param>
     public Credential CredentialOn(KvView? view)
     {
-        const long LongAgoMs = 1;
         long expiresMs = ExpiresMs;
         if (Login != UInt128.Zero && view is not null)
         {
-            expiresMs = view.Table<LoginsView>().TryFind(Login, out LoginSession login) ? login.ExpiresMs : LongAgoMs;
+            expiresMs = view.Table<LoginsView>().TryFind(Login, out LoginSession login)
+                ? login.ExpiresMs
+                : Credential.EndedMs;
         }
 
         if (Jwt is not null && view is not null && !Jwt.IsStillOf(Name, view.Table<AuthView>()))
         {
-            expiresMs = LongAgoMs;
+            expiresMs = Credential.EndedMs;
         }
 
         return new Credential(Account, SecretRevision, expiresMs)
         {
             IssuerKey = Jwt?.Key ?? 0,
             IssuerRule = Jwt?.Rule ?? 0,
+            Login = view?.Rules >= RulesVersion.V20 ? Login : 0,
         };
     }
 

@@ -63,19 +63,37 @@ internal static class AuthCommand
     {
         var command = new Command(
             "logout",
-            "Removes the saved login token. To end all of a user's logins, change their password."
+            "Ends the saved login on all nodes, and removes its token. To end all of a user's logins, change their password."
         );
-        command.SetAction(isWrite: false, (session, _) =>
+        command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             var file = ContextFile.Read(session.Io);
-            bool wasLoggedIn = file.RemoveTokens(session.Endpoints);
-            if (wasLoggedIn)
+            string[] tokens = file.RemoveTokens(session.Endpoints);
+            try
             {
-                file.Save();
+                foreach (string token in tokens)
+                {
+                    file.Save();
+                    using var client = session.Connect(options =>
+                    {
+                        options.User = options.Password = options.TokenFile = null;
+                        options.Token = token;
+                        options.ClusterId = session.ClusterId;
+                        options.EndpointsAreGuesses = true;
+                    });
+                    await client.Auth.LogOutAsync(cancellationToken);
+                }
+            }
+            catch
+            {
+                session.Note(
+                    "the login could not be ended, and may be valid until it expires. To end it, change the password"
+                );
+                throw;
             }
 
-            session.Note(wasLoggedIn ? "logged out" : "you were not logged in here");
-            return Task.FromResult(ExitCode.Ok);
+            session.Note(tokens is [] ? "you were not logged in here" : "logged out");
+            return ExitCode.Ok;
         });
         return command;
     }

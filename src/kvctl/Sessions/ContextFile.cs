@@ -132,16 +132,16 @@ internal sealed class ContextFile
     }
 
     /// <summary>Forgets the tokens for these nodes.</summary>
-    /// <returns>False if no token was saved for any of the nodes.</returns>
-    public bool RemoveTokens(IReadOnlyList<Uri> endpoints)
+    /// <returns>The different tokens that were saved for them.</returns>
+    public string[] RemoveTokens(IReadOnlyList<Uri> endpoints)
     {
-        int before = Tokens.Count;
+        string[] removed = [.. endpoints.Select(endpoint => TokenFor([endpoint])).OfType<string>().Distinct()];
         foreach (Uri endpoint in endpoints)
         {
             Tokens.Remove(endpoint.ToString());
         }
 
-        return Tokens.Count < before;
+        return removed;
     }
 
     /// <summary>Replaces the file atomically.</summary>

@@ -538,7 +538,10 @@ public sealed class BrowserTests
         await browser.Page.ReloadAsync();
         await Expect(browser.Card("Voters")).ToContainTextAsync("3 of 3 healthy");
         await Expect(browser.Button("Heal")).ToHaveCountAsync(0);
-        await browser.Button("Log out").ClickAsync();
+        await browser.Page.RunAndWaitForResponseAsync(
+            () => browser.Button("Log out").ClickAsync(),
+            response => response.Url.EndsWith("/v1/auth/logout", StringComparison.Ordinal) && response.Ok
+        );
 
         cluster.Nodes[1].Kill();
         cluster.Nodes[2].Kill();

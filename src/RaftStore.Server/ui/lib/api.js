@@ -134,7 +134,11 @@ export async function finishSignOn() {
   await logIn('', (await response.json()).token);
 }
 
+/** Forgets the token, and ends its login in the cluster. Resolves to an Error if the token may still be valid. */
 export function logOut() {
+  const ending = authorization?.startsWith('Bearer') ? request('v1/auth/logout', { method: 'POST' }) : null;
   authorization = null;
   sessionStorage.removeItem(TOKEN);
+  return ending?.then(() => null, error => error.status === 401 ? null
+    : new Error(`This tab has forgotten your token, but it may still be valid. ${error.message}`));
 }

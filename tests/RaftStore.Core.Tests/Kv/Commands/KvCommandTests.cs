@@ -188,6 +188,10 @@ public sealed class KvCommandTests
             Convert.ToHexString(GuardedCommand.Encode(Sender, new byte[] { 0xFF }).Span)
         );
         Assert.Equal(
+            "0F011100" + SenderHex + "0900000000000000" + "0000000000000000" + "FF",
+            Convert.ToHexString(GuardedCommand.Encode(Sender with { Login = 9 }, new byte[] { 0xFF }).Span)
+        );
+        Assert.Equal(
             "0F010700"
                 + SenderHex
                 + "0100000000000000"

@@ -11,6 +11,27 @@ public sealed class OptionsTests
         Assert.Equal(shown, RaftStoreClientOptions.Parse(text).ToString());
 
     [Fact]
+    public void TlsOptions_EndpointWithOrWithoutScheme_NeverUsesHttp()
+    {
+        RaftStoreClientOptions options = new() { Tls = new() };
+
+        options.ApplyConnectionString("a:1");
+        Assert.Equal("https://a:1", options.ToString());
+
+        options.ApplyConnectionString("https://a:1,http://b:1");
+        Assert.Contains("need https://", Assert.Throws<ArgumentException>(options.Validate).Message);
+    }
+
+    [Fact]
+    public async Task DeleteUser_ProxyRespondsWith404_Throws()
+    {
+        using ScriptedServer proxy = new(_ => Reply.Json(404, "{}"));
+        await using RaftStoreClient client = Fakes.Clients.WithLongTimeouts(proxy.Endpoint);
+
+        await Assert.ThrowsAsync<RaftStoreException>(() => client.Auth.DeleteUserAsync("ada"));
+    }
+
+    [Fact]
     public void Parse_QuotesTimesAndFlags_AreRead()
     {
         RaftStoreClientOptions options = RaftStoreClientOptions.Parse(

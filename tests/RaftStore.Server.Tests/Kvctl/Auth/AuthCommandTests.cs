@@ -8,11 +8,18 @@ namespace RaftStore.Kvctl.Tests.Auth;
 public sealed class AuthCommandTests : IDisposable
 {
     private readonly string _home = Directory.CreateTempSubdirectory("raftstore-auth-").FullName;
-    private readonly ScriptedServer _server = new(request =>
-        request.Target == "/v1/auth/login"
-            ? Reply.Json(200, """{"token":"rst_1","expires":"2030-01-01T00:00:00Z"}""")
-            : Reply.Value("v", 5)
-    );
+    private readonly ScriptedServer _server;
+    private Reply _logout = Reply.Json(200, """{"name":"ada"}""");
+
+    public AuthCommandTests() =>
+        _server = new(request =>
+            request.Target switch
+            {
+                "/v1/auth/login" => Reply.Json(200, """{"token":"rst_1","expires":"2030-01-01T00:00:00Z"}"""),
+                "/v1/auth/logout" => _logout,
+                _ => Reply.Value("v", 5),
+            }
+        );
 
     public void Dispose()
     {
@@ -26,7 +33,26 @@ public sealed class AuthCommandTests : IDisposable
         Assert.Equal(0, (await RunAsync("login", "ada")).Code);
         Assert.Equal("Bearer rst_1", await ShownAsync());
 
-        await RunAsync("logout");
+        (await RunAsync("logout")).AssertOk();
+        Assert.Equal(
+            ("/v1/auth/logout", "Bearer rst_1"),
+            (_server.Requests[^1].Target, _server.Requests[^1].Headers["Authorization"])
+        );
+        Assert.Null(await ShownAsync());
+    }
+
+    [Theory]
+    [InlineData(401, """{"type":"urn:raftstore:error:unauthenticated"}""", true)]
+    [InlineData(401, "{}", false)] // A proxy's.
+    [InlineData(404, """{"type":"urn:raftstore:error:not-found"}""", false)] // A node of an older version.
+    public async Task Logout_Refused_FailsUnlessTheLoginHasEnded(int status, string body, bool hasEnded)
+    {
+        await RunAsync("login", "ada");
+        _logout = Reply.Json(status, body);
+
+        Shell.Ran ran = await RunAsync("logout");
+
+        Assert.Equal((hasEnded, !hasEnded), (ran.Code == 0, ran.Error.Contains("could not be ended")));
         Assert.Null(await ShownAsync());
     }
 

@@ -11,6 +11,7 @@ namespace RaftStore.Server.Tests.Security;
 public sealed class CredentialTests
 {
     private const long DayMs = 24 * 3_600_000;
+    private const string LogOut = "POST /v1/auth/logout";
     private const string StaleRead = "GET /v1/kv?prefix=ada/&consistency=stale";
 
     [Theory]
@@ -114,6 +115,94 @@ public sealed class CredentialTests
                 await accounts.RevokeRolesAsync("ada");
 
                 Assert.Equal(403, await StatusAsync(behind, ada, "POST /v1/leases/7/keepalive"));
+            }
+        );
+
+    [Fact]
+    public void Logout_OneOfTwoLogins_EndsOnlyThatOneOnEveryNode() =>
+        Run(
+            async (cluster, accounts, follower) =>
+            {
+                using HttpClient http = cluster.Http(follower);
+                string ended = await accounts.LogInAsync("ada");
+                string other = await accounts.LogInAsync("ada");
+                await AssertOnEveryNodeAsync(ended, 200);
+
+                Assert.Equal(200, await StatusAsync(http, ended, LogOut));
+
+                Assert.Equal(401, await StatusAsync(http, ended, StaleRead));
+                await AssertOnEveryNodeAsync(ended, 401);
+                await AssertOnEveryNodeAsync(other, 200);
+                Assert.Equal(401, await StatusAsync(http, ended, LogOut));
+                Assert.Equal(409, await StatusAsync(http, accounts.Root!, LogOut));
+
+                async Task AssertOnEveryNodeAsync(string token, int status)
+                {
+                    foreach (SimulatedMachine node in cluster.Nodes)
+                    {
+                        using HttpClient client = cluster.Http(node);
+                        Assert.Equal(status, await StatusAsync(client, token, "GET /v1/kv?prefix=ada/"));
+                    }
+                }
+            }
+        );
+
+    // A request to etcd's API also asks to extend the login.
+    [Theory]
+    [InlineData("PUT /v1/kv/ada/late", "1")]
+    [InlineData("POST /v3/kv/put", """{"key":"YWRhL2xhdGU="}""")]
+    public void Put_FollowerHasNotHeardOfTheLogout_IsNotApplied(string line, string body) =>
+        Run(
+            async (cluster, accounts, follower) =>
+            {
+                using HttpClient leader = cluster.Http(cluster.Leader);
+                using HttpClient behind = cluster.Http(follower);
+                string ada = await accounts.LogInAsync("ada");
+                Assert.Equal(200, await StatusAsync(behind, ada, StaleRead));
+                cluster.Delay(cluster.Leader!, follower, TimeSpan.FromMilliseconds(100));
+                Assert.Equal(200, await StatusAsync(leader, ada, LogOut));
+                Assert.Equal(200, await StatusAsync(behind, ada, StaleRead));
+
+                Assert.Equal(401, await StatusAsync(behind, ada, line, body));
+
+                Assert.Equal(0, (int)(await accounts.AsRootAsync("GET /v1/kv?prefix=ada/"))["count"]!);
+                Assert.Equal(401, await StatusAsync(leader, ada, StaleRead));
+            }
+        );
+
+    [Fact]
+    public void Logout_WatchesAndALockWaitOnAnotherNode_End() =>
+        Run(
+            async (cluster, accounts, follower) =>
+            {
+                using HttpClient leader = cluster.Http(cluster.Leader);
+                using HttpClient http = cluster.Http(follower);
+                string ada = await accounts.LogInAsync("ada");
+                await accounts.AsRootAsync("POST /v1/locks/ada/job", """{"ttl":"10m"}""");
+                Task<int> waiting = StatusAsync(http, ada, "POST /v1/locks/ada/job", """{"ttl":"10m","wait":"5m"}""");
+                using HttpRequestMessage request = Request(ada, "GET /v1/watch?key=ada/k");
+                Task<HttpResponseMessage> watching = http.SendAsync(request);
+                using var watch = cluster
+                    .Grpc(follower, ada)
+                    .Open(EtcdMethods.Watch, new WatchRequest { CreateRequest = new() { Key = "ada/k"u8.ToArray() } });
+                await watch.ReadAsync();
+                await cluster.DelayAsync(TimeSpan.FromSeconds(1));
+                Assert.False(watching.IsCompleted);
+                Task tooLate = cluster.DelayAsync(TimeSpan.FromSeconds(1));
+
+                Assert.Equal(200, await StatusAsync(leader, ada, LogOut));
+
+                Assert.Equal(401, await waiting);
+                Assert.Equal(
+                    StatusCode.Unavailable,
+                    (await Assert.ThrowsAsync<RpcException>(watch.ReadAsync)).StatusCode
+                );
+                Assert.False(tooLate.IsCompleted);
+
+                // A watch over HTTP checks its credential before each message.
+                await accounts.AsRootAsync("PUT /v1/kv/ada/k", "unseen");
+                using HttpResponseMessage watched = await watching;
+                Assert.DoesNotContain("events", await watched.Content.ReadAsStringAsync());
             }
         );
 

@@ -116,6 +116,7 @@ internal static class RevocationTable
             "PUT /v1/auth/roles/{name}",
             "DELETE /v1/auth/roles/{name}"
         ),
+        .. Each("POST /v1/auth/logout"),
         .. Each("GET /v1/auth/issuers", "DELETE /v1/auth/issuers/{name}", "GET /v1/auth/access"),
         new("POST /v1/auth/access", """{"access":{"users":[{"name":"ada","roles":["root"]}]}}"""),
         new("PUT /v1/auth/users/{name}", """{"password":"taken back","roles":["root","ada"]}"""),

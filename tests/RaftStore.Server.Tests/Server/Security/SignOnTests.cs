@@ -47,6 +47,35 @@ public sealed class SignOnTests : IDisposable
         });
 
     [Fact]
+    public void Person_IssuerWithholdsTheGroups_IsToldSoAndKeepsEarlierLogins() =>
+        Run(async () =>
+        {
+            string earlier = (string)(await SignOnAsync("1", "Ada", "shop"))["token"]!;
+
+            JsonObject refusal = await SignOnAsync("1", "Ada", "shop", claims =>
+            {
+                claims.Remove("groups");
+                claims["_claim_names"] = new JsonObject { ["groups"] = "src1" };
+            });
+
+            Assert.Contains("left out your claim 'groups'", (string?)refusal["detail"]);
+            Assert.Equal(200, await StatusAsync(_http, earlier, Put, "1"));
+        });
+
+    [Fact]
+    public void Person_LogsOut_KeepsOnlyOtherLogins() =>
+        Run(async () =>
+        {
+            string ended = (string)(await SignOnAsync("1", "Ada", "shop"))["token"]!;
+            string other = (string)(await SignOnAsync("1", "Ada", "shop"))["token"]!;
+
+            Assert.Equal(200, await StatusAsync(_http, ended, "POST /v1/auth/logout"));
+
+            Assert.Equal(401, await StatusAsync(_http, ended, Put, "1"));
+            Assert.Equal(200, await StatusAsync(_http, other, Put, "1"));
+        });
+
+    [Fact]
     public void Issuer_Deleted_EndsItsPeoplesLogins() =>
         Run(async () =>
         {

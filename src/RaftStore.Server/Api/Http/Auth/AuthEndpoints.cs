@@ -40,6 +40,10 @@ internal sealed class AuthEndpoints(AuthService auth, CommonHeaders common)
             .RequirePermission(RequiredPermission.None)
             .WithMetricName("login")
             .Describe<LoginRequest, NewTokenResponse>("Exchange a password for a token");
+        routes
+            .MapPost("/v1/auth/logout", LogOutAsync)
+            .RequirePermission(RequiredPermission.Authenticated)
+            .Describe<NameResponse>("End the caller's login");
 
         routes
             .MapGetAndHead("/v1/auth/users", auth.Show(common, AuthJson.ToUserList))
@@ -98,6 +102,10 @@ internal sealed class AuthEndpoints(AuthService auth, CommonHeaders common)
         );
         return refused ?? Write(context, AuthJson.ToResponse(made!));
     }
+
+    /// <summary>Handles <c>POST /v1/auth/logout</c>.</summary>
+    private async ValueTask<Problem?> LogOutAsync(HttpContext context, ApiRequest request) =>
+        await auth.LogOutAsync(request.Call) ?? Write(context, new NameResponse(request.Call.Caller.Name!));
 
     /// <summary>Handles <c>GET /v1/auth/users/{name}</c>.</summary>
     private async ValueTask<Problem?> GetUserAsync(HttpContext context, ApiRequest request)
