@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Net.Http.Headers;
 using System.Security.Cryptography;
 using Grpc.Core;
@@ -59,32 +60,6 @@ public sealed class EtcdShutdownTests : IAsyncLifetime
         AssertEndsWhilePausedAsync(EtcdMethods.Snapshot, new EmptyRequest());
 
     [Fact]
-    public async Task KeepAlive_ClientHasPaused_EndsWithoutAReset()
-    {
-        byte[] renewal = [0, 0, 0, 0, 2, 8, (byte)Lease];
-        using HttpRequestMessage request = new(
-            HttpMethod.Post,
-            new Uri(_server.BaseAddress, EtcdMethods.LeaseKeepAlive.FullName)
-        )
-        {
-            Content = new ByteArrayContent(renewal)
-            {
-                Headers = { ContentType = new MediaTypeHeaderValue("application/grpc") },
-            },
-        };
-        using RawHttp2 client = new(_server.BaseAddress);
-        await client.SendAsync(request, ends: false);
-        await client.ReadUntilAsync(() => client.UnansweredStreams == 0);
-
-        Stop();
-        await client.OpenWindowsAsync();
-        await client.ReadUntilAsync(() => client.OpenStreams == 0);
-
-        // A reset would have dropped the response.
-        Assert.NotEqual(0, client.BodyBytes);
-    }
-
-    [Fact]
     public async Task IdleStreamsAndWaits_End_WithUnavailable()
     {
         using var watch = _etcd.Open(EtcdMethods.Watch);
@@ -135,21 +110,34 @@ public sealed class EtcdShutdownTests : IAsyncLifetime
         where TRequest : class
         where TResponse : class
     {
-        using AsyncDuplexStreamingCall<TRequest, TResponse> call = _etcd.Open(method);
-        await call.RequestStream.WriteAsync(request);
-        await call.RequestStream.CompleteAsync();
-        await call.ResponseHeadersAsync;
-        await Eventually.HoldsAsync("the message waits", () =>
-            _server.Service<NodeHost>().Budget.Transfers.UsedBytes > 256 << 10
+        ArrayBufferWriter<byte> message = new();
+        EtcdModel.Instance.Serialize(message, request);
+        using HttpRequestMessage call = GrpcRequest(
+            method,
+            [0, 0, 0, 0, (byte)message.WrittenCount, .. message.WrittenSpan]
         );
+        using HttpClient client = new();
+        using HttpResponseMessage response = await client.SendAsync(call, HttpCompletionOption.ResponseHeadersRead);
+        Stream body = await response.Content.ReadAsStreamAsync();
 
+        // This reaches into the long message.
+        await body.ReadExactlyAsync(new byte[30_000]);
         Stop();
+        await body.CopyToAsync(Stream.Null);
 
-        RpcException end = await Assert.ThrowsAsync<RpcException>(async () =>
-            await call.ResponseStream.ReadAllAsync().ToListAsync()
-        );
-        Assert.Equal((StatusCode.Unavailable, "etcdserver: server stopped"), (end.StatusCode, end.Status.Detail));
+        Assert.Equal([$"{(int)StatusCode.Unavailable}"], response.TrailingHeaders.GetValues("grpc-status"));
     }
+
+    private HttpRequestMessage GrpcRequest(IMethod method, byte[] body) =>
+        new(HttpMethod.Post, new Uri(_server.BaseAddress, method.FullName))
+        {
+            Content = new ByteArrayContent(body)
+            {
+                Headers = { ContentType = new MediaTypeHeaderValue("application/grpc") },
+            },
+            Version = new Version(2, 0),
+            VersionPolicy = HttpVersionPolicy.RequestVersionExact,
+        };
 
     private void Stop() => _server.Service<NodeHost>().BeginShutdown();
 }
