@@ -112,6 +112,8 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
                 revocations
             )
             : null;
+        revocations?.KnownCas = Certificates.SelectMany(files => files.Current.Cas);
+        revocations?.Reload();
 
         // Leave time for several keep-alives, even with a very short election timeout.
         PeerLimits limits = new() { SilenceTimeoutMs = 3 * settings.MaxElectionTimeoutMs };

@@ -2,6 +2,7 @@ using System.Net.Security;
 using System.Numerics;
 using System.Security.Authentication;
 using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
 using RaftStore.Cluster.Settings;
 
 namespace RaftStore.Cluster.Tls;
@@ -46,6 +47,9 @@ internal sealed class RevocationFile
     /// <summary>What is wrong with the file, as a sentence without its full stop; null if nothing is.</summary>
     public string? Problem => _problem;
 
+    /// <summary>The CAs in this node's files, which each reload enumerates again. Null until they are loaded.</summary>
+    public IEnumerable<X509Certificate2>? KnownCas { get; set; }
+
     /// <summary>Tries to read a file of lists.</summary>
     /// <returns>The file and what is wrong with it; null if a node can start with it.</returns>
     public static string? FindObstacle(string path)
@@ -63,7 +67,9 @@ internal sealed class RevocationFile
 
     /// <summary>True if any certificate of a chain is revoked. A CA without a list has revoked nothing.</summary>
     public bool Revokes(IEnumerable<CertificateId> chain) =>
-        chain.Any(id => _lists.TryGetValue(id.Issuer, out RevocationList? list) && list.Serials.Contains(id.Serial));
+        chain.Any(id =>
+            _lists.Values.Any(list => list.Serials.Contains(id.Serial) && list.IssuerNames.Overlaps(id.IssuerNames))
+        );
 
     /// <summary>Closes a connection as soon as its chain is revoked, which may be at once.</summary>
     /// <param name="close">Must not block. It may be called more than once, and on any thread.</param>
@@ -117,7 +123,13 @@ internal sealed class RevocationFile
                 Enforce(_inFile.Select(ChooseInForce).ToDictionary(list => list.Issuer));
             }
 
-            problem = DescribeExpiry();
+            string[] faults =
+            [
+                .. _inFile.SelectMany(list =>
+                    FaultsOf(list).Select(fault => $"The revocation list of {list.Issuer} in --tls-crl {fault}")
+                ),
+            ];
+            problem = faults is [] ? null : string.Join(". ", faults);
         }
         catch (Exception e) when (IsBadFile(e))
         {
@@ -179,15 +191,27 @@ internal sealed class RevocationFile
         SecurityLog.RevocationsInUse(_log, _path, lists.Count, revokedCount);
     }
 
-    private string? DescribeExpiry()
+    /// <summary>Why a list may let a revoked certificate in. It is enforced all the same.</summary>
+    private IEnumerable<string> FaultsOf(RevocationList list)
     {
-        if (Array.Find(_inFile, list => list.NextUpdate < DateTime.UtcNow) is not { } expired)
+        if (list.NextUpdate < DateTime.UtcNow)
         {
-            return null;
+            yield return $"expired at {list.NextUpdate:u}. The latest one that this node has read stays in force";
         }
 
-        return $"The revocation list of {expired.Issuer} in --tls-crl expired at {expired.NextUpdate:u}. "
-            + "The latest one that this node has read stays in force";
+        if (!list.IsSupported)
+        {
+            yield return "is a delta or indirect list, or has another unsupported critical extension. Use each CA's complete list";
+        }
+
+        // A trusted intermediate CA may come without its root, whose list can still revoke it.
+        if (
+            KnownCas?.Any(ca => list.IssuerNames.Overlaps([ca.Subject, ca.Issuer, .. CertificateId.KeyIdsOf(ca)]))
+            == false
+        )
+        {
+            yield return "matches no known CA, so it may revoke nothing. Add its CA to the CA file, or replace the list";
+        }
     }
 
     private sealed class WatchedConnection(RevocationFile file, CertificateId[] chain, Action close) : IDisposable

@@ -6,14 +6,28 @@ using System.Security.Cryptography.X509Certificates;
 namespace RaftStore.Cluster.Tls;
 
 /// <summary>What a revocation list knows a certificate by. A serial number is unique only within one issuer.</summary>
-internal readonly record struct CertificateId(string Issuer, BigInteger Serial)
+/// <param name="IssuerNames">
+/// The issuer's distinguished name and key identifier. Either identifies it, because cfssl rewrites the name in a list.
+/// </param>
+internal readonly record struct CertificateId(string[] IssuerNames, BigInteger Serial)
 {
-    public static CertificateId Of(X509Certificate2 certificate) =>
-        new(certificate.IssuerName.Name, new BigInteger(certificate.SerialNumberBytes.Span, isBigEndian: true));
+    /// <param name="cas">The CAs among which its issuer may be.</param>
+    public static CertificateId Of(X509Certificate2 certificate, IEnumerable<X509Certificate2> cas) =>
+        new(
+            [certificate.Issuer, .. cas.Where(ca => ca.Subject == certificate.Issuer).SelectMany(KeyIdsOf)],
+            new BigInteger(certificate.SerialNumberBytes.Span, isBigEndian: true)
+        );
 
     /// <summary>The ids of a certificate and of all its CAs.</summary>
-    public static CertificateId[] AllOf(X509Chain chain) =>
-        [.. chain.ChainElements.Select(element => Of(element.Certificate))];
+    public static CertificateId[] AllOf(X509Chain chain)
+    {
+        var certificates = chain.ChainElements.Select(element => element.Certificate);
+        return [.. certificates.Select(certificate => Of(certificate, certificates))];
+    }
+
+    /// <summary>A CA's subject key identifier in hexadecimal, if it has one.</summary>
+    public static IEnumerable<string> KeyIdsOf(X509Certificate2 ca) =>
+        ca.Extensions.OfType<X509SubjectKeyIdentifierExtension>().Select(id => id.SubjectKeyIdentifier!);
 }
 
 /// <summary>The certificates that one CA has revoked (RFC 5280, section 5).</summary>
@@ -23,9 +37,23 @@ internal readonly record struct CertificateId(string Issuer, BigInteger Serial)
 /// </remarks>
 /// <param name="Issuer">The CA's distinguished name.</param>
 /// <param name="NextUpdate">When the list expires, in UTC.</param>
-internal sealed record RevocationList(string Issuer, DateTime NextUpdate, IReadOnlySet<BigInteger> Serials)
+/// <param name="IssuerNames">That name, and the list's authority key identifiers in hexadecimal.</param>
+/// <param name="IsSupported">
+/// False if it has a critical extension that we do not know, as delta lists and indirect lists have.
+/// </param>
+internal sealed record RevocationList(
+    string Issuer,
+    DateTime NextUpdate,
+    IReadOnlySet<BigInteger> Serials,
+    HashSet<string> IssuerNames,
+    bool IsSupported
+)
 {
     private const string Label = "X509 CRL";
+    private const string AuthorityKeyOid = "2.5.29.35";
+
+    /// <summary>This critical extension only says which certificates a list covers.</summary>
+    private const string DistributionPointOid = "2.5.29.28";
 
     /// <summary>Reads the lists in a PEM text. Several lists of one CA are merged.</summary>
     /// <exception cref="CryptographicException">There is no list, or one is incomplete or malformed.</exception>
@@ -43,16 +71,18 @@ internal sealed record RevocationList(string Issuer, DateTime NextUpdate, IReadO
             rest = rest[fields.Location.End..];
         }
 
-        // TryFind skips a broken block, which would take back that list's revocations.
-        if (lists.Count != pem.AsSpan().Count($"BEGIN {Label}") || rest.Contains("-----", StringComparison.Ordinal))
+        // A broken block, or a list with another label, would be skipped along with its revocations.
+        int blocks = pem.AsSpan().Count("-BEGIN ") - pem.AsSpan().Count("-BEGIN CERTIFICATE");
+        if (lists.Count != blocks || rest.Contains("-----", StringComparison.Ordinal))
         {
-            throw new CryptographicException("A list in it is incomplete");
+            throw new CryptographicException($"A list in it is incomplete, or is no {Label}");
         }
 
-        if (lists.Count == 0)
+        // TryFind skips a list in DER too. Each has the tag of an object identifier, which no text has.
+        if (lists.Count == 0 || pem.Contains('\x06'))
         {
             throw new CryptographicException(
-                "It holds no list in PEM format. Convert one in DER with 'openssl crl -inform DER -in FILE'"
+                "It must hold lists in PEM format. Convert one in DER with 'openssl crl -inform DER -in FILE'"
             );
         }
 
@@ -62,8 +92,11 @@ internal sealed record RevocationList(string Issuer, DateTime NextUpdate, IReadO
                 .GroupBy(list => list.Issuer)
                 .Select(same => new RevocationList(
                     same.Key,
-                    same.Max(list => list.NextUpdate),
-                    same.SelectMany(list => list.Serials).ToHashSet()
+                    // A delta list does not renew its base.
+                    same.Max(list => (list.IsSupported, list.NextUpdate)).NextUpdate,
+                    same.SelectMany(list => list.Serials).ToHashSet(),
+                    [.. same.SelectMany(list => list.IssuerNames)],
+                    same.All(list => list.IsSupported)
                 )),
         ];
     }
@@ -96,16 +129,47 @@ internal sealed record RevocationList(string Issuer, DateTime NextUpdate, IReadO
         ReadTime(content);
         DateTime nextUpdate = ReadTime(content) ?? DateTime.MaxValue;
         HashSet<BigInteger> serials = [];
+        HashSet<string> names = [issuer.Name];
+        bool isSupported = true;
         if (IsNext(content, Asn1Tag.Sequence))
         {
             AsnReader entries = content.ReadSequence();
             while (entries.HasData)
             {
-                serials.Add(entries.ReadSequence().ReadInteger());
+                AsnReader entry = entries.ReadSequence();
+                serials.Add(entry.ReadInteger());
+
+                // Skip the date of the revocation.
+                entry.ReadEncodedValue();
+                ReadExtensions(entry);
             }
         }
 
-        return new RevocationList(issuer.Name, nextUpdate, serials);
+        if (content.HasData)
+        {
+            ReadExtensions(content.ReadSequence(content.PeekTag()));
+        }
+
+        return new RevocationList(issuer.Name, nextUpdate, serials, names, isSupported);
+
+        void ReadExtensions(AsnReader rest)
+        {
+            AsnReader extensions = rest.HasData ? rest.ReadSequence() : rest;
+            while (extensions.HasData)
+            {
+                AsnReader extension = extensions.ReadSequence();
+                string oid = extension.ReadObjectIdentifier();
+                bool isCritical = IsNext(extension, Asn1Tag.Boolean) && extension.ReadBoolean();
+                isSupported &= !isCritical || oid == DistributionPointOid;
+                if (
+                    oid == AuthorityKeyOid
+                    && new X509AuthorityKeyIdentifierExtension(extension.ReadOctetString()).KeyIdentifier is { } key
+                )
+                {
+                    names.Add(Convert.ToHexString(key.Span));
+                }
+            }
+        }
     }
 
     /// <returns>Null if the next value is not a time.</returns>

@@ -27,6 +27,9 @@ internal sealed record TlsCredentials(SslStreamCertificateContext Certificate, X
     /// <summary>The earlier of <see cref="NotAfter"/> and <see cref="CaNotAfter"/>.</summary>
     public DateTime FirstExpiry => CaNotAfter is { } ca && ca < NotAfter ? ca : NotAfter;
 
+    /// <summary>The certificate's intermediate CAs, and the trusted CAs.</summary>
+    public IEnumerable<X509Certificate2> Cas => Certificate.IntermediateCertificates.Concat(Authorities ?? []);
+
     private Validity? CaValidity { get; init; }
 
     /// <summary>Reads the credentials from the text of PEM files.</summary>

@@ -132,7 +132,7 @@ internal sealed class TlsFiles : IDisposable
         IEnumerable<X509Certificate2> own = Current.Certificate.IntermediateCertificates.Append(
             Current.Certificate.TargetCertificate
         );
-        if (Revocations?.Revokes(own.Select(CertificateId.Of)) == true)
+        if (Revocations?.Revokes(own.Select(certificate => CertificateId.Of(certificate, Current.Cas))) == true)
         {
             return $"The certificate for {Purpose} {CertificateChecks.DescribePeerFaults(X509ChainStatusFlags.Revoked)}";
         }

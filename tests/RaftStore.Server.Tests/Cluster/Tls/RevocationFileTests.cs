@@ -78,6 +78,7 @@ public sealed class RevocationFileTests : IDisposable
     [InlineData(null)]
     [InlineData("")]
     [InlineData("<html>502</html>")]
+    [InlineData(OfOpenSsl + "\n-----BEGIN PKCS7-----\nMAA=\n-----END PKCS7-----\n")]
     public void File_Unusable_KeepsTheLastListsButStartsNoNode(string? text)
     {
         RevocationFile file = Open(RevocationLists.Of(_ca, days: 7, _leaked));
@@ -130,6 +131,83 @@ public sealed class RevocationFileTests : IDisposable
     }
 
     [Fact]
+    public void File_WithAListInDerAfterOneInPem_IsRefused()
+    {
+        File.WriteAllText(ListFile, OfOpenSsl + "\n");
+        File.AppendAllBytes(ListFile, Convert.FromBase64String(OfOpenSsl[PemEncoding.Find(OfOpenSsl).Base64Data]));
+
+        Assert.Contains("-inform DER", RevocationFile.FindObstacle(ListFile));
+    }
+
+    // cfssl 1.2 reorders the CA's name, and drops its email address.
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void List_WithAnotherNameForItsCa_IsMatchedByKeyOrReported(bool hasKeyId)
+    {
+        using X509Certificate2 ca = X509CertificateLoader.LoadCertificateFromFile(_ca.CaFile);
+        X509Extension[] keyId = [X509AuthorityKeyIdentifierExtension.CreateFromCertificate(ca, true, false)];
+
+        RevocationFile file = Open(RevocationLists.With("CN=test, O=acme", _leaked, hasKeyId ? keyId : [], []));
+        file.KnownCas = [ca];
+        file.Reload();
+
+        Assert.Equal(hasKeyId, file.Revokes(IdOf(_leaked, ca)));
+        Assert.Equal(hasKeyId ? null : true, file.Problem?.Contains("matches no known CA"));
+    }
+
+    [Fact]
+    public void List_OfAnUnknownCa_IsInForceAndReportedUntilItsCaIsAdded()
+    {
+        using X509Certificate2 ca = X509CertificateLoader.LoadCertificateFromFile(_ca.CaFile);
+        List<X509Certificate2> known = [];
+        RevocationFile file = Open(RevocationLists.Of(_ca, days: 7, _leaked));
+        file.KnownCas = known;
+
+        file.Reload();
+        Assert.Contains("CN=test in --tls-crl matches no known CA", file.Problem);
+        Assert.True(file.Revokes(IdOf(_leaked)));
+
+        known.Add(ca);
+        file.Reload();
+        Assert.Null(file.Problem);
+    }
+
+    [Theory]
+    [InlineData("2.5.29.27", true, false, true)] // deltaCRLIndicator
+    [InlineData("2.5.29.29", true, true, true)] // certificateIssuer
+    [InlineData("1.2.3.4", true, false, true)]
+    [InlineData("1.2.3.4", false, false, false)]
+    [InlineData("2.5.29.28", true, false, false)] // issuingDistributionPoint
+    public void List_WithAnExtension_IsInForceAndReportedIfItIsUnsupported(
+        string oid,
+        bool isCritical,
+        bool isOfEntry,
+        bool isReported
+    )
+    {
+        X509Extension[] extension = [new(oid, [0x30, 0], isCritical)];
+
+        RevocationFile file = Open(
+            RevocationLists.With("CN=test", _leaked, isOfEntry ? [] : extension, isOfEntry ? extension : [])
+        );
+
+        Assert.True(file.Revokes(IdOf(_leaked)));
+        Assert.Equal(isReported ? true : null, file.Problem?.Contains("unsupported critical extension"));
+    }
+
+    [Fact]
+    public void List_ExpiredBesideAFreshDelta_StillWarnsOfItsExpiry()
+    {
+        string delta = RevocationLists.With("CN=test", _leaked, [new("2.5.29.27", [2, 1, 1], critical: true)], []);
+
+        RevocationFile file = Open(RevocationLists.Of(_ca, days: -1) + delta);
+
+        Assert.Contains("expired", file.Problem);
+        Assert.Contains("delta", file.Problem);
+    }
+
+    [Fact]
     public void Watch_ChainIsRevoked_ClosesOnlyItsOpenConnections()
     {
         RevocationFile file = Open(RevocationLists.Of(_ca, days: 7));
@@ -144,10 +222,10 @@ public sealed class RevocationFileTests : IDisposable
         Assert.Equal(["open", "late"], closed);
     }
 
-    private static CertificateId[] IdOf(string file)
+    private static CertificateId[] IdOf(string file, params X509Certificate2[] cas)
     {
         using X509Certificate2 certificate = X509CertificateLoader.LoadCertificateFromFile(file);
-        return [CertificateId.Of(certificate)];
+        return [CertificateId.Of(certificate, cas)];
     }
 
     private RevocationFile Open(string text)

@@ -1,3 +1,4 @@
+using System.Formats.Asn1;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using RaftStore.Testing;
@@ -31,5 +32,51 @@ internal static class RevocationLists
             thisUpdate: DateTimeOffset.UtcNow.AddDays(-100)
         );
         return PemEncoding.WriteString("X509 CRL", der) + "\n";
+    }
+
+    /// <summary>An unsigned list in PEM that revokes one certificate, with any name and extensions.</summary>
+    public static string With(string issuer, string revoked, X509Extension[] ofList, X509Extension[] ofEntry)
+    {
+        using X509Certificate2 certificate = X509CertificateLoader.LoadCertificateFromFile(revoked);
+        AsnWriter der = new(AsnEncodingRules.DER);
+        using (der.PushSequence())
+        using (der.PushSequence())
+        {
+            der.WriteInteger(1);
+            der.PushSequence().Dispose();
+            der.WriteEncodedValue(new X500DistinguishedName(issuer).RawData);
+            der.WriteUtcTime(DateTimeOffset.UtcNow);
+            der.WriteUtcTime(DateTimeOffset.UtcNow.AddDays(7));
+            using (der.PushSequence())
+            using (der.PushSequence())
+            {
+                der.WriteInteger(certificate.SerialNumberBytes.Span);
+                der.WriteUtcTime(DateTimeOffset.UtcNow);
+                Write(der, ofEntry);
+            }
+
+            using (der.PushSequence(new Asn1Tag(TagClass.ContextSpecific, 0)))
+            {
+                Write(der, ofList);
+            }
+        }
+
+        return PemEncoding.WriteString("X509 CRL", der.Encode()) + "\n";
+    }
+
+    private static void Write(AsnWriter der, X509Extension[] extensions)
+    {
+        using AsnWriter.Scope all = der.PushSequence();
+        foreach (X509Extension extension in extensions)
+        {
+            using AsnWriter.Scope one = der.PushSequence();
+            der.WriteObjectIdentifier(extension.Oid!.Value!);
+            if (extension.Critical)
+            {
+                der.WriteBoolean(true);
+            }
+
+            der.WriteOctetString(extension.RawData);
+        }
     }
 }

@@ -126,6 +126,26 @@ public sealed class ClientTlsTests : IDisposable
 
     // A node is such a client when it joins, and when it forwards the dashboard's requests with their credentials.
     [Fact]
+    public async Task RevocationList_OfAnotherCa_FailsTheCheckOfCertificates()
+    {
+        using RaftStoreTestCertificates other = new("other");
+        string crl = _ca.CaFile + ".crl";
+        await File.WriteAllTextAsync(crl, RevocationLists.Of(other, days: 7));
+        await using TestServer server = Start(
+            _ca.IssueFiles("server", "localhost"),
+            ("tls-client-ca", _ca.CaFile),
+            ("tls-crl", crl)
+        );
+        using HttpClient client = Client(server);
+
+        await Eventually.HoldsAsync("the list is reported", async () =>
+        {
+            using HttpResponseMessage check = await client.GetAsync("/readyz/certificates");
+            return (await check.Content.ReadAsStringAsync()).Contains("CN=other in --tls-crl matches no known CA");
+        });
+    }
+
+    [Fact]
     public async Task ServerCertificate_RevokedOrForeign_IsRefusedByANodesHttpClient()
     {
         TlsPaths node = _ca.IssueFiles("server", "localhost");
