@@ -19,7 +19,7 @@ internal sealed class AwsConnection(Func<string, string?> environment, Cancellat
     /// The timeout of a request, including retries. To upload an 8 MiB part within this timeout, the link must carry
     /// about 300 KiB/s.
     /// </summary>
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
+    private const int TimeoutSeconds = 30;
 
     /// <summary>Null if the variable is not set, or is empty.</summary>
     public string? Variable(string name) => environment(name) is { Length: > 0 } value ? value : null;
@@ -72,15 +72,16 @@ internal sealed class AwsConnection(Func<string, string?> environment, Cancellat
 
     /// <summary>Runs a request, and blocks until it ends.</summary>
     /// <param name="subject">The start of an error message.</param>
+    /// <param name="timeoutSeconds">Null for the usual timeout.</param>
     /// <exception cref="BackupException">The request failed. The inner exception is the SDK's.</exception>
-    public T Send<T>(string subject, Func<CancellationToken, Task<T>> request)
+    public T Send<T>(string subject, Func<CancellationToken, Task<T>> request, int? timeoutSeconds = null)
     {
         using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         try
         {
 #pragma warning disable VSTHRD002 // The SDK has no blocking calls, and the callers run on their own threads.
             Task<T> sending = request(deadline.Token);
-            if (Task.WaitAny([sending], Timeout) < 0)
+            if (Task.WaitAny([sending], TimeSpan.FromSeconds(timeoutSeconds ?? TimeoutSeconds)) < 0)
             {
                 deadline.Cancel();
             }
@@ -105,10 +106,7 @@ internal sealed class AwsConnection(Func<string, string?> environment, Cancellat
     private string Explain(Exception failure) =>
         failure switch
         {
-            OperationCanceledException => string.Create(
-                CultureInfo.InvariantCulture,
-                $"no response within {Timeout.TotalSeconds} s"
-            ),
+            OperationCanceledException => "no response within the timeout",
             AmazonServiceException { StatusCode: > 0 } refusal =>
                 $"{refusal.StatusCode:D} {refusal.ErrorCode}: {refusal.Message}",
             MissingRuntimeDependencyException =>

@@ -26,7 +26,8 @@ internal sealed class S3HttpClientFactory(X509Certificate2Collection? authoritie
             sockets.SslOptions.Trust(authorities);
         }
 
-        return new HttpClient(new BufferingHandler { InnerHandler = sockets });
+        // AwsConnection gives each request its own timeout.
+        return new HttpClient(new BufferingHandler { InnerHandler = sockets }) { Timeout = Timeout.InfiniteTimeSpan };
     }
 
     private sealed class BufferingHandler : DelegatingHandler

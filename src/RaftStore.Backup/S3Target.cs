@@ -24,6 +24,9 @@ public sealed class S3Target : BackupTarget
     /// </summary>
     private const int PartsPerSize = 2000;
 
+    /// <summary>The S3 reference says that a server may need several minutes to join the parts of an upload.</summary>
+    private const int CompletionTimeoutSeconds = 900;
+
     /// <summary>How many bytes each range request downloads.</summary>
     private const int WindowBytes = 4 << 20;
 
@@ -198,11 +201,11 @@ public sealed class S3Target : BackupTarget
         } while (!string.IsNullOrEmpty(request.KeyMarker));
     }
 
-    private T Send<T>(Func<CancellationToken, Task<T>> request)
+    private T Send<T>(Func<CancellationToken, Task<T>> request, int? timeoutSeconds = null)
     {
         try
         {
-            return _aws.Send($"S3 bucket {_bucket}", request);
+            return _aws.Send($"S3 bucket {_bucket}", request, timeoutSeconds);
         }
         catch (BackupException failure)
             when (failure.InnerException
@@ -259,17 +262,19 @@ public sealed class S3Target : BackupTarget
             }
 
             SendPart();
-            target.Send(token =>
-                target.Client.CompleteMultipartUploadAsync(
-                    new CompleteMultipartUploadRequest
-                    {
-                        BucketName = target._bucket,
-                        Key = key,
-                        UploadId = _uploadId,
-                        PartETags = _parts,
-                    },
-                    token
-                )
+            target.Send(
+                token =>
+                    target.Client.CompleteMultipartUploadAsync(
+                        new CompleteMultipartUploadRequest
+                        {
+                            BucketName = target._bucket,
+                            Key = key,
+                            UploadId = _uploadId,
+                            PartETags = _parts,
+                        },
+                        token
+                    ),
+                CompletionTimeoutSeconds
             );
             _uploadId = null;
         }
