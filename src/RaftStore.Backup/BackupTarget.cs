@@ -53,10 +53,10 @@ internal sealed class DirectoryTarget(string root, IFileSystem files) : BackupTa
     public override IEnumerable<string> ListFolders() =>
         new DirectoryInfo(root).EnumerateDirectories().Select(folder => folder.Name);
 
-    // Another node may delete a file during the listing.
+    // Another node may delete a file during the listing. FileInfo.Exists is false after any error, but FileExists throws.
     public override IEnumerable<(string Name, long Bytes)> List(string folder, string after, string before) =>
-        (new DirectoryInfo(PathOf(folder)) is { Exists: true } found ? found.EnumerateFiles() : [])
-            .Where(file => IsBetween(file.Name, after, before) && file.Exists)
+        (files.DirectoryExists(PathOf(folder)) ? new DirectoryInfo(PathOf(folder)).EnumerateFiles() : [])
+            .Where(file => IsBetween(file.Name, after, before) && (file.Exists || files.FileExists(file.FullName)))
             .Select(file => (file.Name, file.Length));
 
     public override void Write(string path, Action<SnapshotSink> write)
@@ -100,7 +100,7 @@ internal sealed class DirectoryTarget(string root, IFileSystem files) : BackupTa
     }
 
     public override IReadableFile Open(string path) =>
-        File.Exists(PathOf(path))
+        files.FileExists(PathOf(path))
             ? files.Open(PathOf(path), FileOpenMode.Read)
             : throw new BackupException(BackupError.NotFound, $"{path} does not exist");
 

@@ -1,10 +1,12 @@
+using Amazon.S3;
+
 namespace RaftStore.Backup;
 
 /// <summary>Reads a file in a backup target, and retries once to tell a damaged file from a failing target.</summary>
 /// <remarks>
 /// A disk or a server with checksums does not return wrong bytes, but fails the read: MinIO 2025-01-20 ends the
 /// response early. So a read that fails twice, while the target responds to other requests, throws
-/// <see cref="BackupError.Unreadable"/>.
+/// <see cref="BackupError.Unreadable"/>. A timeout or a missing permission says nothing about the file.
 /// </remarks>
 internal sealed class RetryingFile : IReadableFile
 {
@@ -53,9 +55,13 @@ internal sealed class RetryingFile : IReadableFile
 
     private static bool MayBeDamage(Exception failure) =>
         failure
-            is StorageIoException
+            is StorageIoException { IsAccessDenied: false }
                 or IOException
-                or BackupException { Error: BackupError.Unavailable, InnerException: not OperationCanceledException };
+                or BackupException
+                {
+                    Error: BackupError.Unavailable,
+                    InnerException: not (OperationCanceledException or AmazonS3Exception { ErrorCode: "AccessDenied" })
+                };
 
     /// <summary>Throws if the whole target is failing, or if this was the second attempt.</summary>
     private void ThrowUnlessRetryable(Exception failure, int attempt)

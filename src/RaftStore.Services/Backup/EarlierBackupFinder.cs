@@ -49,12 +49,6 @@ internal sealed partial class EarlierBackupFinder(ReplicaHost host, ServerSettin
                 host.Stopping
             );
 
-            // The first backup creates the directory.
-            if (archive.Directory is { } directory && !Directory.Exists(directory))
-            {
-                return null;
-            }
-
             string clusters = string.Join(", ", archive.ListClusters());
             if (clusters.Length == 0)
             {
@@ -63,6 +57,11 @@ internal sealed partial class EarlierBackupFinder(ReplicaHost host, ServerSettin
 
             return $"--backup-to holds the backups of cluster {clusters}, and a new cluster would be empty. "
                 + "Restore them as in docs/back-up-and-restore.md, or give all nodes another --backup-to";
+        }
+        catch (BackupException absent) when (absent.InnerException is DirectoryNotFoundException)
+        {
+            // The first backup creates the directory.
+            return null;
         }
         catch (Exception failure) when (failure is BackupException or OperationCanceledException)
         {

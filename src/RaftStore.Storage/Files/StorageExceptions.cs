@@ -56,6 +56,9 @@ public sealed class StorageIoException : StorageException
 
     /// <summary>True if the disk is full (ENOSPC or EDQUOT).</summary>
     public bool IsDiskFull => Errno is Files.Errno.NoSpace or Files.Errno.QuotaExceeded;
+
+    /// <summary>True if the process lacks a permission (EACCES).</summary>
+    public bool IsAccessDenied => Errno is Files.Errno.AccessDenied;
 }
 
 /// <summary>

@@ -160,7 +160,7 @@ internal sealed class BackupCommand
         {
             string archived = status.ArchivedRevision is { } revision
                 ? $"archived up to revision {revision}"
-                : "no backup yet";
+                : "no backup could be confirmed";
             session.Print(
                 $"{status.Target}: a backup every {ApiDuration.Format(status.IntervalMs ?? 0)}, {archived}\n"
             );

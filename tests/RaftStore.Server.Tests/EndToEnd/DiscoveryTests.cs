@@ -94,6 +94,24 @@ public sealed class DiscoveryTests
     }
 
     [Fact]
+    public async Task Node_EmptyBesideBackupsThatCannotBeRead_FormsNoCluster()
+    {
+        Requires.Unix("a link to itself is unreadable, also for root");
+        using DnsResponder dns = new();
+        using TempDirectory directory = new();
+        string parent = directory.PathOf("parent");
+        File.CreateSymbolicLink(parent, parent);
+        using LoopbackCluster cluster = new(Launchers.Any, size: 0, "--backup-to", $"{parent}/backups");
+        using DiscoveringNode node = new(cluster, "n1", host: 1, Ports.Next(), dns, expect: 1);
+        dns.Show(Name, node.Host);
+
+        node.Start();
+
+        await node.Server.PrintsAsync("--backup-to cannot be listed");
+        Assert.False(await node.Http.IsReadyAsync());
+    }
+
+    [Fact]
     public async Task Voter_LosesItsDirectoryButKeepsRunning_IsReplacedByASpare()
     {
         using DnsResponder dns = new();

@@ -21,7 +21,7 @@ export function Backups({ model: { alarms }, monitor }) {
       </div>`}
     <${Card} title="Backups">
       <${Loaded} result=${monitor.backups}>${({ target }) => target ? html`
-        <${Table} columns=${['Name', 'Time', '#Age', '#Revision', '#Size']} empty="There is no backup yet."
+        <${Table} columns=${['Name', 'Time', '#Age', '#Revision', '#Size']} empty="No backup could be confirmed."
           rows=${backups.map(one => [html`<span class="key">${one.name}</span>`, time(one.time), ago(one.time), one.revision, size(one.bytes)])} />`
         : html`<${Empty}>Automatic backups are off. To turn them on, start the nodes with <code>--backup-to</code>.<//>`}
       <//>
