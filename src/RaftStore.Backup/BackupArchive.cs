@@ -38,6 +38,12 @@ public sealed class BackupArchive : IDisposable
     /// </summary>
     private const int MaxFailedFiles = 1000;
 
+    /// <summary>
+    /// How often a node writes a bucket's manifest under one name. With the default intervals, the file that names it
+    /// then gets at most 9,000 versions in four weeks. MinIO advises at most 10,000.
+    /// </summary>
+    private const int WritesPerManifest = 64;
+
     // Files whose write or check failed, and that may still exist.
     private readonly List<ArchiveFile> _failed = [];
     private readonly BackupTarget _target;
@@ -46,6 +52,8 @@ public sealed class BackupArchive : IDisposable
     // If true, the target also shows deleted files. The manifest may count them as lost or pruned, but they can be
     // restored.
     private readonly bool _showsDeleted;
+
+    private long _manifestWrites;
 
     /// <summary>Validates the arguments and reads the key file. Does not access the backup directory or S3.</summary>
     /// <param name="location">A directory, or <c>s3://BUCKET/PREFIX</c>.</param>
@@ -184,26 +192,24 @@ public sealed class BackupArchive : IDisposable
     public bool IsPruned(ArchiveFile file) => ReadManifest(file.Cluster)?.Keeps(file) == false;
 
     /// <summary>The cluster's manifest; null if it is missing or damaged.</summary>
-    public BackupManifest? ReadManifest(ClusterId cluster) =>
-        TranslateIoErrors(() =>
-        {
-            try
-            {
-                using RetryingFile stored = new(_target, new BackupManifest(cluster).Path);
-                byte[] bytes = new byte[Math.Min(stored.LengthBytes, BackupManifest.MaxBytes)];
-                return BackupManifest.Decode(cluster, bytes.AsSpan(0, stored.Read(0, bytes)));
-            }
-            catch (BackupException failure) when (failure.Error is BackupError.NotFound or BackupError.Unreadable)
-            {
-                return null;
-            }
-        });
+    public BackupManifest? ReadManifest(ClusterId cluster)
+    {
+        BackupManifest? first = ReadManifestFile(cluster);
+        return first?.See > 0 ? ReadManifestFile(cluster, $"-{first.See}") : first;
+    }
 
     /// <summary>Replaces the cluster's manifest, and reads it back.</summary>
     public void Publish(BackupManifest manifest) =>
         TranslateIoErrors(() =>
         {
-            _target.Write(manifest.Path, sink => sink(manifest.Encode()));
+            if (Directory is null)
+            {
+                WriteRotating(manifest);
+            }
+            else
+            {
+                WriteManifestFile(manifest);
+            }
 
             // Another node may have replaced it meanwhile, so any intact manifest will do.
             return ReadManifest(manifest.Cluster)
@@ -401,8 +407,46 @@ public sealed class BackupArchive : IDisposable
         }
         catch (Exception failure) when (failure is StorageIoException or IOException or UnauthorizedAccessException)
         {
-            throw new BackupException(BackupError.Unavailable, failure.Message.TrimEnd('.'), failure);
+            string advice = failure is UnauthorizedAccessException or StorageIoException { IsAccessDenied: true }
+                ? ". Check the owner: all who share this directory need the same numeric user id"
+                : "";
+            throw new BackupException(BackupError.Unavailable, failure.Message.TrimEnd('.') + advice, failure);
         }
+    }
+
+    private BackupManifest? ReadManifestFile(ClusterId cluster, string suffix = "") =>
+        TranslateIoErrors(() =>
+        {
+            try
+            {
+                using RetryingFile stored = new(_target, new BackupManifest(cluster).Path + suffix);
+                byte[] bytes = new byte[Math.Min(stored.LengthBytes, BackupManifest.MaxBytes)];
+                return BackupManifest.Decode(cluster, bytes.AsSpan(0, stored.Read(0, bytes)));
+            }
+            catch (BackupException failure) when (failure.Error is BackupError.NotFound or BackupError.Unreadable)
+            {
+                return null;
+            }
+        });
+
+    private void WriteManifestFile(BackupManifest manifest, string suffix = "") =>
+        _target.Write(manifest.Path + suffix, sink => sink(manifest.Encode()));
+
+    /// <summary>Writes a bucket's manifest. Its name changes with the backups, and after a number of writes.</summary>
+    private void WriteRotating(BackupManifest manifest)
+    {
+        BackupManifest? first = ReadManifestFile(manifest.Cluster);
+        long number = first?.See ?? 0;
+        if (number > 0 && ++_manifestWrites % WritesPerManifest > 0 && first!.Backups.SetEquals(manifest.Backups))
+        {
+            WriteManifestFile(manifest, $"-{number}");
+            return;
+        }
+
+        // The new file must exist before it is named. The one that it replaces stays, for readers on their way to it.
+        WriteManifestFile(manifest, $"-{number + 1}");
+        WriteManifestFile(manifest with { See = number + 1 });
+        _target.Delete($"{manifest.Path}-{number - 1}");
     }
 
     private void DeleteFailed()

@@ -19,8 +19,11 @@ namespace RaftStore.Backup;
 /// index NUMBER         the log index of the last file
 /// lost FILE            any number
 /// repaired FILE        any number
+/// see NUMBER           0 or absent in the current manifest
 /// sha256 HEX           of all bytes before this line
 /// </code>
+/// A versioned bucket keeps every replaced file, and limits the versions of one name. So in a bucket, the current
+/// manifest is <c>CLUSTER/manifest-NUMBER</c>, and <c>CLUSTER/manifest</c> is replaced only when that number changes.
 /// </remarks>
 public sealed record BackupManifest(ClusterId Cluster)
 {
@@ -70,6 +73,9 @@ public sealed record BackupManifest(ClusterId Cluster)
 
     /// <summary>The file's path below the target.</summary>
     public string Path => $"{Cluster}/manifest";
+
+    /// <summary>The number of the file that has the current manifest; 0 if this is the current one.</summary>
+    internal long See { get; init; }
 
     /// <summary>False if a file has been pruned, or was never a verified backup.</summary>
     public bool Keeps(ArchiveFile file) => file.After is null ? Backups.Contains(file) : file.Revision >= FirstRevision;
@@ -211,6 +217,8 @@ public sealed record BackupManifest(ClusterId Cluster)
         ImmutableSortedSet<ArchiveFile> Files(string kind) =>
             None.Union(lines[kind].Select(name => ArchiveFile.Parse(cluster, name, bytes: 0)).OfType<ArchiveFile>());
 
+        long Number(string kind) => Digits.TryParse(lines[kind].FirstOrDefault(), out long number) ? number : 0;
+
         return !Digits.TryParse(lines["from"].FirstOrDefault(), out long first)
             ? null
             : new(cluster)
@@ -221,9 +229,10 @@ public sealed record BackupManifest(ClusterId Cluster)
                 FirstRevision = first,
                 Backups = Files("backup"),
                 Last = Files("last").Max,
-                LastIndex = Digits.TryParse(lines["index"].FirstOrDefault(), out long index) ? index : 0,
+                LastIndex = Number("index"),
                 Lost = Files("lost"),
                 Repaired = Files("repaired"),
+                See = Number("see"),
             };
     }
 
@@ -240,6 +249,7 @@ public sealed record BackupManifest(ClusterId Cluster)
                 : [$"last {Last.Name}", FormattableString.Invariant($"index {LastIndex}")],
             .. Lost.Select(file => $"lost {file.Name}"),
             .. Repaired.Select(file => $"repaired {file.Name}"),
+            $"see {See}",
         ];
         byte[] text = Encoding.UTF8.GetBytes(string.Concat(lines.Select(line => line + "\n")));
         return [.. text, .. ChecksumOf(text)];

@@ -1,7 +1,9 @@
+using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using RaftStore.Cluster.Settings;
 using RaftStore.Kvctl.Tests.Fakes;
+using RaftStore.Raft;
 using RaftStore.Storage.Files;
 using RaftStore.Testing;
 
@@ -13,6 +15,8 @@ namespace RaftStore.Backup.Tests;
 /// </summary>
 public sealed class S3TargetTests : IDisposable
 {
+    private static readonly ClusterId Cluster = new(0xab);
+
     private readonly TempDirectory _directory = new();
     private readonly RaftStoreTestCertificates _ca = new();
     private readonly Dictionary<string, string?> _variables = new()
@@ -103,6 +107,78 @@ public sealed class S3TargetTests : IDisposable
             );
             Assert.Equal("first"u8.ToArray(), Read(unlisted, "a/one"));
             Assert.Equal(BackupError.NotFound, Assert.Throws<BackupException>(() => unlisted.Open("a/two")).Error);
+        });
+
+    [Fact]
+    public Task Manifest_PublishedOften_ChangesItsNameAndIsReadAsOfAnyTime() =>
+        RunAsync(s3 =>
+        {
+            using BackupArchive archive = new(Open(s3), "s3://b", keyFile: null);
+            List<int> writes = [];
+            for (int revision = 1; revision <= 130; revision++)
+            {
+                archive.Publish(new BackupManifest(Cluster) { FirstRevision = revision });
+                writes.Add(s3.Requests.Count(request => request.Split(' ')[0] is "PUT" or "DELETE"));
+            }
+
+            Assert.Equal(130, archive.ReadManifest(Cluster)?.FirstRevision);
+            Assert.Equal(
+                [64, 3, 64, 2],
+                s3.Requests.Where(request => request.StartsWith("PUT"))
+                    .CountBy(request => request)
+                    .Select(name => name.Value)
+            );
+            Assert.Contains($"DELETE /b/{Cluster}/manifest-1", s3.Requests);
+            Assert.All([1, 64, 65], revision =>
+            {
+                using BackupArchive past = new(
+                    Open(s3, FakeS3.Start.AddSeconds(writes[revision - 1])),
+                    "s3://b",
+                    keyFile: null
+                );
+                Assert.Equal(revision, past.ReadManifest(Cluster)?.FirstRevision);
+            });
+        });
+
+    [Fact]
+    public Task Manifest_CurrentOneIsLost_IsNotReplacedByAnOlderOne() =>
+        RunAsync(s3 =>
+        {
+            using S3Target target = Open(s3);
+            using BackupArchive archive = new(Open(s3), "s3://b", keyFile: null);
+            archive.Publish(new BackupManifest(Cluster) { FirstRevision = 1 });
+            archive.Publish(new BackupManifest(Cluster) { FirstRevision = 2 });
+
+            target.Delete($"{Cluster}/manifest-1");
+
+            Assert.Null(archive.ReadManifest(Cluster));
+        });
+
+    [Fact]
+    public Task Manifest_ThatNamesNoOther_IsTheCurrentOne() =>
+        RunAsync(s3 =>
+        {
+            using S3Target target = Open(s3);
+            using BackupArchive archive = new(Open(s3), "s3://b", keyFile: null);
+            byte[] text = "raftstore-manifest 1\nmembers n1\nfrom 7\n"u8.ToArray();
+            byte[] checksum = Encoding.ASCII.GetBytes($"sha256 {Convert.ToHexStringLower(SHA256.HashData(text))}\n");
+
+            target.Write($"{Cluster}/manifest", sink => sink([.. text, .. checksum]));
+
+            Assert.Equal(7, archive.ReadManifest(Cluster)?.FirstRevision);
+        });
+
+    [Fact]
+    public Task Manifest_AccessDenied_IsNotTakenForMissing() =>
+        RunAsync(s3 =>
+        {
+            using BackupArchive archive = new(Open(s3), "s3://b", keyFile: null);
+            s3.DeniedKey = $"{Cluster}/manifest";
+
+            Assert.Equal(
+                BackupError.Unavailable,
+                Assert.Throws<BackupException>(() => archive.ReadManifest(Cluster)).Error
+            );
         });
 
     [Theory]

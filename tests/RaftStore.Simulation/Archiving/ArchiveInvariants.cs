@@ -83,9 +83,12 @@ internal sealed class ArchiveInvariants(SimulatedWorld world, SimulatedBucket bu
     /// <summary>Restores a point that must not be refused.</summary>
     public void Require(RestorePoint point)
     {
-        string? refusal = Restore(_archive.List(world.Cluster), point).Refusal;
+        BackupCatalog catalog = _archive.List(world.Cluster);
+        string? refusal = Restore(catalog, point).Refusal;
+
+        // A restore to a time never starts from a backup with a later date, which a clock that was ahead may have set.
         SimAssert.That(
-            refusal is null,
+            refusal is null || (catalog.Ranges() is [.., var newest] && newest.FirstTime > point.Time),
             $"long after the last fault, a restore of {Describe(point)} is refused: {refusal}"
         );
     }

@@ -17,8 +17,8 @@ internal sealed class BucketClient(SimulatedWorld world, SimulatedBucket bucket,
 
     private readonly RandomStream _random = new(world.Seed, $"requests of {name} from {world.Events.NowUs}");
 
-    // The manifest that this program has read last.
-    private byte[]? _manifest;
+    // The files of the manifest, as this program last saw them: the one that names the current one, and that one.
+    private (string Path, byte[]? Bytes)[] _manifest = [("", null), ("", null)];
 
     public override IEnumerable<string> ListFolders() => [world.Cluster.ToString()];
 
@@ -37,15 +37,16 @@ internal sealed class BucketClient(SimulatedWorld world, SimulatedBucket bucket,
         ArrayBufferWriter<byte> buffer = new();
         write(part => buffer.Write(part));
         ObjectDisposedException.ThrowIf(thread!.HasEnded, this);
-        (byte[] bytes, byte[]? seen) = (buffer.WrittenSpan.ToArray(), _manifest);
+        byte[] bytes = buffer.WrittenSpan.ToArray();
         bool fails = _random.PerMille(bucket.Faults.ErrorPerMille);
         if (bucket.Faults.KeepsPartialUploads && bytes.Length > 0 && (fails || bucket.Find(path) is null))
         {
             bucket.HasLostManifest |= SimulatedBucket.IsManifest(path) && bucket.Find(path) is not null;
-            bucket.Store(path, seen = bytes[.._random.Below(bytes.Length)]);
+            Store(path, bytes[.._random.Below(bytes.Length)]);
             world.Coverage.Hit("bucket kept a partial upload", fails ? 1 : 0);
         }
 
+        (string Path, byte[]? Bytes)[] seen = _manifest;
         thread.Block(DrawLatencyMs());
         if (!fails || _random.OneIn(3))
         {
@@ -67,8 +68,11 @@ internal sealed class BucketClient(SimulatedWorld world, SimulatedBucket bucket,
         void Complete()
         {
             bucket.HasLostManifest |=
-                SimulatedBucket.IsManifest(path) && bucket.Find(path) is { } current && current != seen;
-            bucket.Store(path, bytes);
+                SimulatedBucket.IsManifest(path)
+                && seen.Select(file => file.Path)
+                    .Append(path)
+                    .Any(name => bucket.Find(name) is { } now && !seen.Contains((name, now)));
+            Store(path, bytes);
             world.Trace.Print($"{name} has uploaded {path}");
         }
     }
@@ -77,7 +81,7 @@ internal sealed class BucketClient(SimulatedWorld world, SimulatedBucket bucket,
     {
         Request(isChange: false);
         byte[] bytes = bucket.Find(path) ?? throw new BackupException(BackupError.NotFound, $"{path} does not exist");
-        _manifest = SimulatedBucket.IsManifest(path) ? bytes : _manifest;
+        See(path, bytes);
         return new Download(bytes);
     }
 
@@ -100,6 +104,20 @@ internal sealed class BucketClient(SimulatedWorld world, SimulatedBucket bucket,
         if (fails)
         {
             throw new BackupException(BackupError.Unavailable, why);
+        }
+    }
+
+    private void Store(string path, byte[] bytes)
+    {
+        bucket.Store(path, bytes);
+        See(path, bytes);
+    }
+
+    private void See(string path, byte[] bytes)
+    {
+        if (SimulatedBucket.IsManifest(path))
+        {
+            _manifest = path.EndsWith("/manifest") ? [(path, bytes), _manifest[1]] : [_manifest[0], (path, bytes)];
         }
     }
 

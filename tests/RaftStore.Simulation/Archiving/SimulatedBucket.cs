@@ -57,7 +57,7 @@ internal sealed class SimulatedBucket(SimulatedWorld world)
     /// <summary>True once the manifest was lost, damaged, or replaced by a node that had not read it.</summary>
     public bool HasLostManifest { get; set; }
 
-    public static bool IsManifest(string path) => path.EndsWith("/manifest");
+    public static bool IsManifest(string path) => path.Contains("/manifest");
 
     public byte[]? Find(string path) => _objects.GetValueOrDefault(path);
 

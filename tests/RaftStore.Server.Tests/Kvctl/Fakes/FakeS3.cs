@@ -46,6 +46,9 @@ internal sealed class FakeS3 : IAsyncDisposable
     /// <summary>The method and path of each request.</summary>
     public ConcurrentQueue<string> Requests { get; } = [];
 
+    /// <summary>The key whose requests are denied, or null.</summary>
+    public string? DeniedKey { get; set; }
+
     public static async Task<FakeS3> StartAsync(X509Certificate2 certificate)
     {
         FakeS3 s3 = new(certificate);
@@ -87,7 +90,11 @@ internal sealed class FakeS3 : IAsyncDisposable
         return request.Method switch
         {
             "POST" when request.Path == "/" => AssumeRoleAsync(context),
-            _ when request.Headers["x-amz-security-token"] != "session" => RefuseAsync(context, 403, "AccessDenied"),
+            _ when request.Headers["x-amz-security-token"] != "session" || key == DeniedKey => RefuseAsync(
+                context,
+                403,
+                "AccessDenied"
+            ),
             "GET" => request.Query.ContainsKey("versions") ? ListVersionsAsync(context) : GetAsync(context, key),
             "PUT" => PutAsync(context, key),
             "POST" when request.Query.ContainsKey("uploads") => context.Response.WriteAsync(
