@@ -30,7 +30,8 @@ internal readonly record struct NodeFailure(int ExitCode, string Line)
         {
             StorageIoException { IsDiskFull: true } io => new NodeFailure(
                 LogWrite,
-                $"{io.Message}. No acknowledged write is lost. Free space on that disk, then start the node again."
+                $"{io.Message}. No acknowledged write is lost. Free space on that disk, then start the node again. "
+                    + "A copy-on-write file system, such as btrfs or ZFS, must never fill up."
             ),
             StorageIoException io => new NodeFailure(
                 LogWrite,
