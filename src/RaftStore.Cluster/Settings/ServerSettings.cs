@@ -69,6 +69,9 @@ internal sealed record ServerSettings(FlagSet Flags)
             "Where to serve /metrics, /livez, /readyz and /health, and nothing else, without TLS or authentication: http://ADDRESS:PORT."
         );
 
+    public bool ServesOnlyProbes { get; } =
+        Flags.Switch(FlagGroup.Monitoring, "probes-only", "Leaves /metrics out of --metrics-listen.");
+
     public string PeerListen { get; init; } =
         Flags.Text(
             FlagGroup.Essentials,

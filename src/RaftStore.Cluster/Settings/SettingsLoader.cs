@@ -34,6 +34,25 @@ internal static class SettingsLoader
         CheckPlacement(given, joins);
         CheckSecurity(given);
         CheckEncryption(given);
+
+        // A read replica may share the voters' other flags, and still take no backups.
+        if (!given.IsReadReplica)
+        {
+            CheckTogether(
+                flags,
+                required: ["backup-to"],
+                "backup-interval",
+                "backup-archive-interval",
+                "backup-keep",
+                "backup-keep-hourly",
+                "backup-keep-daily",
+                "backup-keep-weekly",
+                "backup-key-file",
+                "backup-s3-endpoint",
+                "backup-rate"
+            );
+        }
+
         InitialMember? own = listed.FirstOrDefault(member => member.Name == given.Name);
         ClientUrl[] listen = Listen(flags, given.Listen, given.IsInsecure || flags.Has("tls-cert"));
         HostPort peerListen = PeerListen(flags, given.PeerListen, own, given.IsInsecure || flags.Has("peer-tls-cert"));
@@ -237,6 +256,7 @@ internal static class SettingsLoader
         CheckTogether(flags, required: ["tls-cert", "tls-key"], "tls-client-ca");
         CheckTogether(flags, required: ["peer-tls-cert", "peer-tls-key", "peer-tls-ca"]);
         CheckTogether(flags, required: ["audit-log"], "audit-log-size", "audit-log-full");
+        CheckTogether(flags, required: ["metrics-listen"], "probes-only");
         if (given.TrustedPeers.FirstOrDefault(name => Uri.CheckHostName(name) == UriHostNameType.Unknown) is { } peer)
         {
             throw flags.Invalid(

@@ -44,7 +44,10 @@ internal sealed class ExactRoutingMiddleware
             "There is nothing at this path. The API begins with /v1/; GET / is an overview.",
             fallbackFormat
         );
-        _notOnMetricsPort = NotFound("This address serves only /metrics, /livez, /readyz and /health.", fallbackFormat);
+        _notOnMetricsPort = NotFound(
+            "This address serves only /livez, /readyz, /health and, without --probes-only, /metrics.",
+            fallbackFormat
+        );
         foreach (RouteEndpoint endpoint in _endpoints)
         {
             if (

@@ -1,3 +1,4 @@
+using System.Text.RegularExpressions;
 using RaftStore.Server.Requests;
 using RaftStore.Server.Responses;
 using RaftStore.Server.Telemetry;
@@ -8,11 +9,21 @@ namespace RaftStore.Server.Api.Http;
 /// <summary>
 /// <c>GET /metrics</c>: the server's instruments, for Prometheus. <c>docs/reference/metrics.md</c> lists them.
 /// </summary>
-internal sealed class MetricsEndpoint(PrometheusExporter exporter, CommonHeaders common, FairQueuing fairness)
+internal sealed partial class MetricsEndpoint(
+    PrometheusExporter exporter,
+    CommonHeaders common,
+    FairQueuing fairness,
+    Authorizer permissions,
+    ServerSettings settings
+)
 {
+    [GeneratedRegex("""(?<={prefix=").*(?="})""")]
+    private static partial Regex PrefixLabel { get; }
+
     public void Map(IEndpointRouteBuilder app)
     {
-        RouteGroupBuilder routes = app.MapApiGroup("Health", "metrics", RequiredPermission.Metrics).AsProbe();
+        RouteGroupBuilder routes = app.MapApiGroup("Health", "metrics", RequiredPermission.Metrics)
+            .AsProbe(isOnMetricsPort: !settings.ServesOnlyProbes);
         routes.MapGetAndHead("/metrics", GetAsync);
     }
 
@@ -25,12 +36,21 @@ internal sealed class MetricsEndpoint(PrometheusExporter exporter, CommonHeaders
             return rejected;
         }
 
+        // A prefix may name a tenant, and the metrics port has no login. A number in its place keeps the alerts working.
+        string text = exporter.Scrape();
+        bool isStoreOpen = permissions.Rules is { IsEnabled: false } && !settings.RequiresClientCertificates;
+        if (request.Permission == RequiredPermission.None && !isStoreOpen)
+        {
+            Dictionary<string, int> numbers = [];
+            text = PrefixLabel.Replace(text, prefix =>
+            {
+                numbers.TryAdd(prefix.Value, numbers.Count + 1);
+                return $"#{numbers[prefix.Value]}";
+            });
+        }
+
         common.Apply(context.Response);
-        FixedLengthBody.Write(
-            context.Response,
-            PrometheusExporter.MediaType,
-            Encoding.UTF8.GetBytes(exporter.Scrape())
-        );
+        FixedLengthBody.Write(context.Response, PrometheusExporter.MediaType, Encoding.UTF8.GetBytes(text));
         return null;
     }
 }

@@ -85,4 +85,45 @@ public sealed class ExactRoutingTests(OneNode node) : IClassFixture<OneNode>
             Assert.Equal((route.Path, expected), (route.Path, response.StatusCode));
         }
     }
+
+    [Fact]
+    public async Task MetricsPort_WithProbesOnly_ServesNoMetrics()
+    {
+        string probes = $"http://127.0.0.1:{Ports.Next()}";
+        await using TestServer server = await TestServer.StartReadyAsync(
+            ("metrics-listen", probes),
+            ("probes-only", "true")
+        );
+
+        using HttpResponseMessage metrics = await server.Client.GetAsync($"{probes}/metrics");
+
+        Assert.Equal(HttpStatusCode.NotFound, metrics.StatusCode);
+        Assert.Equal("ok\n", await server.Client.GetStringAsync($"{probes}/readyz"));
+        Assert.Contains("raftstore_build_info", await server.Client.GetStringAsync("/metrics"));
+    }
+
+    [Fact]
+    public async Task MetricsPort_OnceAuthenticationIsOn_NumbersThePrefixes()
+    {
+        string port = $"http://127.0.0.1:{Ports.Next()}";
+        await using TestServer server = await TestServer.StartReadyAsync(("metrics-listen", port));
+        foreach (string prefix in new[] { "acme/", "b\"} 1\nacme/" })
+        {
+            using StringContent quota = new("""{"maxKeys":5}""", null, "application/json");
+            using HttpResponseMessage set = await server.Client.PutAsync(
+                $"/v1/quotas?prefix={Uri.EscapeDataString(prefix)}",
+                quota
+            );
+            set.EnsureSuccessStatusCode();
+        }
+
+        Assert.Contains("{prefix=\"acme/\"}", await server.Client.GetStringAsync($"{port}/metrics"));
+        await TestAccounts.EnableAsync(server.Client);
+
+        string metrics = await server.Client.GetStringAsync($"{port}/metrics");
+
+        Assert.DoesNotContain("acme", metrics);
+        Assert.Contains("raftstore_prefix_quota_limit_keys{prefix=\"#1\"} 5\n", metrics);
+        Assert.Contains("raftstore_prefix_quota_used_keys{prefix=\"#2\"} 0\n", metrics);
+    }
 }
