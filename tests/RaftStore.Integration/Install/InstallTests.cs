@@ -119,6 +119,9 @@ public sealed class InstallTests
         Assert.Equal("7", await n3.RunAsync($"{Kvctl} --user ada get other 2>/dev/null || echo $?"));
         await n1.SucceedsAsync("grep admin /var/log/raftstore/audit.log");
 
+        Assert.Equal("600", await n1.RunAsync("stat -c %a /etc/default/raftstore"));
+        Assert.DoesNotContain("raftstore", await n1.RunAsync("systemctl show --property After multi-user.target"));
+
         // The threshold is an exposure of 1.5 out of 10.
         Assert.Equal("", await n1.RunAsync("systemd-analyze verify --man=no raftstore.service"));
         await n1.RunAsync("systemd-analyze security --offline=yes --threshold=15 raftstore.service");
@@ -132,7 +135,8 @@ public sealed class InstallTests
     {
         // Neither a reload nor an upgrade of the package restarts the node.
         string process = await n2.RunAsync(MainProcess);
-        await n2.RunAsync($"systemctl reload raftstore; {InstallPackage}");
+        await n2.RunAsync($"systemctl reload raftstore; chmod 644 /etc/default/raftstore; {InstallPackage}");
+        Assert.Equal("600", await n2.RunAsync("stat -c %a /etc/default/raftstore"));
         await n2.SucceedsAsync("journalctl -u raftstore | grep SIGHUP");
         Assert.Equal(process, await n2.RunAsync(MainProcess));
 
