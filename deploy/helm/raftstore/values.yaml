@@ -54,7 +54,7 @@ access:
     issuer: https://kubernetes.default.svc.cluster.local
     # The audience that pods ask for.
     audience: raftstore
-    # A fixed key set. Default: the members fetch the keys from the API server.
+    # A fixed key set. Default: the members fetch the keys from the API server, or on EKS from the issuer's public address.
     jwks: {}
     # Which service account acts as which user.
     rules: []
@@ -134,7 +134,11 @@ networkPolicy:
   extraIngress: []
   extraEgress: []
 
-# Needs the Prometheus operator.
+# Serves /metrics on port 7401, without TLS or a login. Otherwise that port serves only the probes.
+metrics:
+  enabled: false
+
+# Needs the Prometheus operator. Implies metrics.enabled.
 serviceMonitor:
   enabled: false
   interval: 15s

@@ -188,6 +188,60 @@ public sealed class ChartTests : IAsyncDisposable
         );
     }
 
+    [Theory]
+    [InlineData("", 2)]
+    [InlineData(",metrics.enabled=true", 0)]
+    [InlineData(",serviceMonitor.enabled=true", 0)]
+    public async Task Values_UnlessScrapingIsEnabled_OpenOnlyTheProbes(string values, int closed)
+    {
+        Requires.Programs("helm");
+
+        string output = await Programs.RunAsync(
+            "helm",
+            "template",
+            $"{Repository.Root}/{Chart}",
+            $"--set=insecure=true,readReplicas.count=1{values}"
+        );
+
+        Assert.Equal(closed, output.AsSpan().Count("--probes-only"));
+    }
+
+    // Source: https://github.com/gravitational/teleport/issues/37183.
+    [Fact]
+    public async Task Values_IssuerOfEks_GivesItsKeysAtItsPublicAddress()
+    {
+        const string Issuer = "https://oidc.eks.eu-west-1.amazonaws.com/id/1";
+        Requires.Programs("helm");
+
+        string output = await Programs.RunAsync(
+            "helm",
+            "template",
+            $"{Repository.Root}/{Chart}",
+            $"--set=tls.secretName=tls,access.enabled=true,access.kubernetes.issuer={Issuer}"
+        );
+
+        Assert.Contains($"{Issuer}/keys", output);
+        Assert.DoesNotContain("kubernetes.default.svc", output);
+    }
+
+    [Fact]
+    public async Task Cluster_WithoutAQuorum_IsRepairedByAnUpgradeAndItsNote()
+    {
+        const string Upgrade = $"helm upgrade --install raftstore {Chart} --set insecure=true";
+        await _kubernetes.StartAsync();
+        await _kubernetes.RunAsync($"{Upgrade} --set 'extraArgs={{--no-such-flag}}'");
+        await _kubernetes.RunAsync(
+            "kubectl wait statefulset/raftstore --for='jsonpath={.status.replicas}=3' --timeout=2m"
+        );
+
+        string notes = await _kubernetes.RunAsync(Upgrade);
+        await _kubernetes.RunAsync(Regex.Match(notes, "kubectl .* delete pod .*").Value + " --wait=false");
+
+        await _kubernetes.RunAsync("kubectl rollout status statefulset/raftstore --timeout=2m");
+        await HasVotersAsync("1 2 3");
+        Assert.DoesNotContain("no quorum", await _kubernetes.RunAsync(Upgrade));
+    }
+
     // The pods cannot reach the API server here, so they get its keys as a value. The suite Issuers fetches them.
     [Fact]
     public async Task Cluster_WithAccessAndADataKey_AdmitsAServiceAccountWithoutASecret()

@@ -90,9 +90,11 @@ securityContext:
 {{- end }}
 {{- end }}
 
-{{/* Not empty if the members fetch the keys of Kubernetes from its API server. */}}
+{{/* Not empty if the members fetch the keys of Kubernetes from its API server. That of EKS may not list the keys that sign the tokens. */}}
 {{- define "raftstore.fetchesKeys" -}}
-{{- if and (.Values.access).enabled (not .Values.access.kubernetes.jwks) }}true{{ end }}
+{{- if and (.Values.access).enabled (not .Values.access.kubernetes.jwks) (not (regexMatch "^https://oidc[.-]eks\\." .Values.access.kubernetes.issuer)) -}}
+true
+{{- end }}
 {{- end }}
 
 {{/* The volumes of voters and read replicas, besides their data. */}}
@@ -191,6 +193,9 @@ volumeMounts:
 - --listen={{ $scheme }}://{{ .Values.listenAddress }}:7400
 - --advertise={{ $scheme }}://$(POD_NAME).{{ $peers }}:7400
 - --metrics-listen=http://{{ .Values.listenAddress }}:7401
+{{- if not (or (.Values.metrics).enabled .Values.serviceMonitor.enabled) }}
+- --probes-only
+{{- end }}
 - --peer-listen={{ .Values.listenAddress }}:7500
 - --peer-advertise=$(POD_NAME).{{ $peers }}:7500
 {{- if .Values.insecure }}

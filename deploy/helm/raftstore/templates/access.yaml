@@ -8,8 +8,10 @@
 {{- $_ := set $issuer "rules" (prepend ($access.kubernetes.rules | default list) $own) }}
 {{- if include "raftstore.fetchesKeys" . }}
 {{- $_ := merge $issuer (dict "jwksUrl" "https://kubernetes.default.svc/openid/v1/jwks" "caFile" "kubernetes-ca.crt") }}
-{{- else }}
+{{- else if $access.kubernetes.jwks }}
 {{- $_ := set $issuer "jwks" $access.kubernetes.jwks }}
+{{- else }}
+{{- $_ := set $issuer "jwksUrl" (print $access.kubernetes.issuer "/keys") }}
 {{- end }}
 {{- $roles := prepend ($access.roles | default list) (dict "name" "members" "admin" (list "members")) }}
 {{- $users := list (dict "name" "helm" "roles" (list "root")) (dict "name" $access.nodeUser "roles" (list "members")) }}

@@ -31,8 +31,8 @@
 {{- fail "access.enabled needs tls.secretName. Without TLS, anyone on the network could copy a pod's token." }}
 {{- end }}
 
-{{- if and (.Values.networkPolicy).enabled (include "raftstore.fetchesKeys" .) (empty .Values.networkPolicy.extraEgress) }}
-{{- fail "The network policy would keep the members from fetching the keys of Kubernetes. Allow its API server in networkPolicy.extraEgress." }}
+{{- if and (.Values.networkPolicy).enabled (.Values.access).enabled (not .Values.access.kubernetes.jwks) (empty .Values.networkPolicy.extraEgress) }}
+{{- fail "The network policy would keep the members from the keys of Kubernetes. Allow its API server (EKS: its issuer) in networkPolicy.extraEgress." }}
 {{- end }}
 
 {{- /* Kubernetes would refuse this too, but only after the scale-down job has removed members. */}}
