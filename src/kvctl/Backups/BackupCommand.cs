@@ -149,8 +149,13 @@ internal sealed class BackupCommand
         CancellationToken cancellationToken
     ) => _archive.RunAsync(session, _target.GetValue(session), run, cancellationToken);
 
-    private static async Task<int> ShowStatusAsync(Session session, CancellationToken cancellationToken)
+    private async Task<int> ShowStatusAsync(Session session, CancellationToken cancellationToken)
     {
+        if (_archive.FirstGiven(session) is { } stray)
+        {
+            throw new UsageException($"{stray.Name} needs TARGET");
+        }
+
         BackupStatus status = await session.Client.Maintenance.BackupsAsync(cancellationToken: cancellationToken);
         if (session.IsJson)
         {

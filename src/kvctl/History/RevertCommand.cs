@@ -107,11 +107,7 @@ internal sealed class RevertCommand
         string? target = _fromBackup.GetValue(session);
 
         // The options of the backup archive mean nothing without a backup.
-        if (
-            target is null
-            && _archive.All.FirstOrDefault(option => session.Parsed.GetResult(option) is { Implicit: false })
-                is { } stray
-        )
+        if (target is null && _archive.FirstGiven(session) is { } stray)
         {
             throw new UsageException($"{stray.Name} needs --from-backup");
         }

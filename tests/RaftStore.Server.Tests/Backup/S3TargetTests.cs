@@ -247,6 +247,15 @@ public sealed class S3TargetTests : IDisposable
         Assert.Equal(2, ran.Code);
     }
 
+    [Fact]
+    public async Task List_OptionOfATargetWithoutOne_IsRefused()
+    {
+        Shell.Ran ran = await Shell.RunAsync(["backup", "list", "--s3-version-at", "now"]);
+
+        Assert.Contains("--s3-version-at needs TARGET", ran.Error);
+        Assert.Equal(2, ran.Code);
+    }
+
     private static string Failure(Action action) => Assert.Throws<BackupException>(action).Message;
 
     private static byte[] Read(S3Target target, string path)
