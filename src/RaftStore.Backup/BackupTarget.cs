@@ -53,7 +53,7 @@ internal sealed class DirectoryTarget(string root, IFileSystem files) : BackupTa
     public override IEnumerable<string> ListFolders() =>
         new DirectoryInfo(root).EnumerateDirectories().Select(folder => folder.Name);
 
-    // Another node may delete a file during the listing. FileInfo.Exists is false after any error, but FileExists throws.
+    // Another node may delete a file during the listing. Exists is false after any error, but FileExists throws.
     public override IEnumerable<(string Name, long Bytes)> List(string folder, string after, string before) =>
         (files.DirectoryExists(PathOf(folder)) ? new DirectoryInfo(PathOf(folder)).EnumerateFiles() : [])
             .Where(file => IsBetween(file.Name, after, before) && (file.Exists || files.FileExists(file.FullName)))

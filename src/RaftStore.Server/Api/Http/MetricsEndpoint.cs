@@ -36,7 +36,7 @@ internal sealed partial class MetricsEndpoint(
             return rejected;
         }
 
-        // A prefix may name a tenant, and the metrics port has no login. A number in its place keeps the alerts working.
+        // A prefix may name a tenant, and the metrics port has no login. A number instead keeps alerts working.
         string text = exporter.Scrape();
         bool isStoreOpen = permissions.Rules is { IsEnabled: false } && !settings.RequiresClientCertificates;
         if (request.Permission == RequiredPermission.None && !isStoreOpen)
