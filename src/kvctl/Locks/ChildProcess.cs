@@ -6,6 +6,8 @@ namespace RaftStore.Kvctl.Locks;
 /// <summary>Runs a child process as a shell would, and kills it when its lock is lost.</summary>
 internal static partial class ChildProcess
 {
+    public const int KillSignal = 9;
+
     private const int BrokenPipeSignal = 13;
     private const int AlarmSignal = 14;
     private const int TerminateSignal = 15;
@@ -34,13 +36,15 @@ internal static partial class ChildProcess
     /// SIGTERM from kvctl.
     /// </param>
     /// <param name="lost">Cancelled when the lock is lost.</param>
+    /// <param name="orphans">Null to find only the descendants whose parents still run.</param>
     /// <returns>The exit code; null if the program was killed because the lock was lost.</returns>
     /// <exception cref="Win32Exception">The program cannot be run.</exception>
     /// <exception cref="AggregateException">A process could not be killed.</exception>
     public static async Task<int?> RunAsync(
         ProcessStartInfo start,
         CancellationToken interrupted,
-        CancellationToken lost
+        CancellationToken lost,
+        Orphans? orphans = null
     )
     {
         List<PosixSignalRegistration> survived =
@@ -54,8 +58,9 @@ internal static partial class ChildProcess
             using var listening = PosixSignalRegistration.Create(PosixSignal.SIGTERM, _ => terminated.Cancel());
             using Process process = Start(start);
             int id = process.Id;
+            using IDisposable? reaping = orphans?.StartReaping(id);
             using CancellationTokenRegistration forwarding = terminated.Token.Register(() =>
-                SignalTree(id, TerminateSignal)
+                SignalTree(id, orphans, TerminateSignal)
             );
             using var end = CancellationTokenSource.CreateLinkedTokenSource(lost);
             using CancellationTokenRegistration grace = interrupted.Register(() =>
@@ -64,11 +69,19 @@ internal static partial class ChildProcess
             await process.WaitForExitAsync(end.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (!process.HasExited)
             {
-                // Kill reads all of /proc for each descendant, which can take seconds. Stop the processes first, so
-                // that none of them still works while the next client holds the lock.
-                SignalTree(id, StopSignal);
-                process.Kill(entireProcessTree: true);
-                await process.WaitForExitAsync(CancellationToken.None);
+                // Kill reads all of /proc for each descendant, which can take seconds. Halt the processes first, so
+                // that none of them still works while the next client holds the lock. Unless kvctl adopts orphans, the
+                // processes must stay alive for Kill to find their children.
+                SignalTree(id, orphans, orphans is null ? StopSignal : KillSignal);
+                try
+                {
+                    process.Kill(entireProcessTree: true);
+                    await process.WaitForExitAsync(CancellationToken.None);
+                }
+                finally
+                {
+                    orphans?.Kill();
+                }
             }
 
             return lost.IsCancellationRequested ? null : process.ExitCode;
@@ -99,10 +112,10 @@ internal static partial class ChildProcess
     }
 
     /// <summary>
-    /// Signals a process, and on Linux its present descendants too. They are found first, because a shell that ends
-    /// would orphan them. Does nothing on Windows, which has no such signals.
+    /// Signals a process, and on Linux its present descendants and orphans too. They are found first, because a
+    /// shell that ends would orphan them. Does nothing on Windows, which has no such signals.
     /// </summary>
-    private static void SignalTree(int root, int signal)
+    private static void SignalTree(int root, Orphans? orphans, int signal)
     {
         if (OperatingSystem.IsWindows())
         {
@@ -111,10 +124,10 @@ internal static partial class ChildProcess
 
         string[] directories = OperatingSystem.IsLinux() ? Directory.GetDirectories("/proc") : [];
         ILookup<string?, string> children = directories.ToLookup(ReadParentId);
-        Queue<int> left = new([root]);
+        Queue<int> left = new([root, .. orphans?.Find() ?? []]);
         while (left.TryDequeue(out int id))
         {
-            Signal(id, signal);
+            _ = Signal(id, signal);
             foreach (string child in children[$"{id}"])
             {
                 left.Enqueue(int.Parse(Path.GetFileName(child)));
@@ -123,7 +136,7 @@ internal static partial class ChildProcess
     }
 
     /// <returns>Null if the directory is not that of a process, or if the process has ended.</returns>
-    private static string? ReadParentId(string directory)
+    public static string? ReadParentId(string directory)
     {
         try
         {
@@ -154,9 +167,9 @@ internal static partial class ChildProcess
         return Process.Start(start)!;
     }
 
-    /// <summary>Its result is ignored, because the process may have just ended.</summary>
+    /// <returns>0 if the signal was sent. The process may have just ended, or belong to another user.</returns>
     [LibraryImport("libc", EntryPoint = "kill")]
-    private static partial void Signal(int processId, int signal);
+    public static partial int Signal(int processId, int signal);
 
     [LibraryImport("libc", EntryPoint = "signal")]
     private static partial nint SetHandler(int signal, nint handler);

@@ -33,7 +33,7 @@ internal static class LockCommand
             "lock",
             "Holds a lock while a command runs. Waits for the lock and holds it until COMMAND ends, or until you press Ctrl-C. "
                 + "Returns COMMAND's exit code, or 127 if it cannot be run. "
-                + "After Ctrl-C it keeps the lock until COMMAND has cleaned up. If the lock is lost, it kills COMMAND and its children, and returns 1. "
+                + "After Ctrl-C it keeps the lock until COMMAND has cleaned up. If the lock is lost, it kills COMMAND and its descendants, and returns 1. "
                 + "COMMAND gets the fencing token in RAFTSTORE_FENCE. Its writes through kvctl are refused once the lock is lost; other "
                 + "clients can send the variable as the header RaftStore-Fence. This also protects against a COMMAND that outlives a killed kvctl."
         )
@@ -258,14 +258,21 @@ internal static class LockCommand
         CancellationToken cancellationToken
     )
     {
+        Orphans? orphans = session.Io.OwnsProcess && OperatingSystem.IsLinux() ? new() : null;
         try
         {
             ProcessStartInfo start = new(file, arguments)
             {
                 Environment = { [Session.FenceVariable] = held.Fence.ToString() },
             };
-            int? code = await ChildProcess.RunAsync(start, interrupted: cancellationToken, held.Lost);
-            return code is null || await WasRemovedAsync(session, held) ? Lost(session) : code.Value;
+            int? code = await ChildProcess.RunAsync(start, interrupted: cancellationToken, held.Lost, orphans);
+            if (code is not null && !await WasRemovedAsync(session, held))
+            {
+                return code.Value;
+            }
+
+            orphans?.Kill();
+            return Lost(session);
         }
         catch (Win32Exception exception)
         {
@@ -284,6 +291,14 @@ internal static class LockCommand
             // The lock was lost or the user interrupted, and killing the process tree failed.
             session.Note($"a process of '{file}' could not be killed, and runs on without the lock. Stop it yourself");
             return ExitCode.NotFound;
+        }
+        finally
+        {
+            // A command that ends by itself may have started a daemon on purpose.
+            if (orphans?.Reap() is [_, ..] left)
+            {
+                session.Note($"warning: these processes of '{file}' run on without the lock: {string.Join(' ', left)}");
+            }
         }
     }
 

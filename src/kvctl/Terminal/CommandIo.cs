@@ -29,6 +29,9 @@ internal sealed record CommandIo
     /// <summary>Reads an environment variable.</summary>
     public Func<string, string?> Environment { get; init; } = _ => null;
 
+    /// <summary>Whether nothing but the command runs in this process, so that it may treat every child as its own.</summary>
+    public bool OwnsProcess { get; init; }
+
     /// <summary>Whether the input comes from a terminal.</summary>
     public bool IsInputTerminal => ReadSecret is not null;
 
@@ -60,6 +63,7 @@ internal sealed record CommandIo
             ErrorWidth = () => TerminalSize.Width(file: 2),
             ReadSecret = Console.IsInputRedirected ? null : PasswordPrompt.ReadLine,
             Environment = System.Environment.GetEnvironmentVariable,
+            OwnsProcess = true,
         };
 }
 

@@ -195,24 +195,6 @@ public sealed class LockCommandTests
     }
 
     [Fact]
-    public async Task Lock_Lost_LeavesADetachedDaemonRunning()
-    {
-        using TempDirectory directory = new();
-        using CancellationTokenSource lost = new();
-        ProcessStartInfo script = new("sh", ["-c", $"({Daemon} &); touch begun; exec sleep 600"])
-        {
-            WorkingDirectory = directory.FullName,
-        };
-        Task<int?> running = ChildProcess.RunAsync(script, CancellationToken.None, lost.Token);
-        await Eventually.HoldsAsync("the daemon has detached", () => File.Exists(directory.PathOf("begun")));
-
-        await lost.CancelAsync();
-
-        Assert.Null(await running);
-        await AssertDaemonRunsAsync(directory);
-    }
-
-    [Fact]
     public async Task Lock_CommandLeavesAProcessBehind_EndsWithTheCommand()
     {
         using var server = new ScriptedServer(Granted);
