@@ -104,6 +104,11 @@ internal static class PutCommand
                 );
             }
 
+            if (result.Version > 1 && putOptions is { Ttl: null, Lease: null })
+            {
+                await TtlWarning.NoteAsync(session, keyBytes, result.Revision, cancellationToken);
+            }
+
             return Report(session, putOptions, result);
         });
         return command;

@@ -1,3 +1,4 @@
+using System.Text.Json.Nodes;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 
@@ -36,23 +37,51 @@ internal static class TxnCommand
                 session.Io.Input,
                 cancellationToken
             );
-            CheckJson(path, transaction);
+            JsonNode? request = Parse(path, transaction);
             (bool succeeded, ReadOnlyMemory<byte> response) = await session.Client.CommitJsonAsync(
                 transaction,
                 cancellationToken
             );
             session.Print(Encoding.UTF8.GetString(response.Span) + "\n");
+            var result = JsonNode.Parse(response.Span);
+            foreach (string key in ReplacedKeys(request, result))
+            {
+                byte[] bytes =
+                    (string?)request!["encoding"] == "utf8"
+                        ? Encoding.UTF8.GetBytes(key)
+                        : Convert.FromBase64String(key);
+                await TtlWarning.NoteAsync(session, bytes, (long)result!["revision"]!, cancellationToken);
+            }
+
             return succeeded ? ExitCode.Ok : ExitCode.ConditionFailed;
         });
         return command;
     }
 
+    /// <summary>The keys that existed, and that the executed branches have put without a TTL or a lease.</summary>
+    private static IEnumerable<string> ReplacedKeys(JsonNode? request, JsonNode? result) =>
+        result
+            ?["responses"]?.AsArray()
+            .SelectMany(
+                (response, index) =>
+                {
+                    JsonNode? operation = request?[(bool)result["succeeded"]! ? "success" : "failure"]?[index];
+                    return
+                        (long?)response!["put"]?["version"] > 1
+                        && operation?["put"] is { } put
+                        && (put["ttl"] ?? put["lease"]) is null
+                        ? [(string)put["key"]!]
+                        : ReplacedKeys(operation?["txn"], response["txn"]);
+                }
+            )
+        ?? [];
+
     // The server would also reject invalid JSON, but could not name the file and line.
-    private static void CheckJson(string path, byte[] transaction)
+    private static JsonNode? Parse(string path, byte[] transaction)
     {
         try
         {
-            using var document = JsonDocument.Parse(transaction);
+            return JsonNode.Parse(transaction);
         }
         catch (JsonException e)
         {

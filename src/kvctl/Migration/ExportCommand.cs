@@ -1,5 +1,4 @@
 using RaftStore.Client;
-using RaftStore.Kv.Locks;
 using RaftStore.Kvctl.Keys;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
@@ -27,7 +26,7 @@ internal static class ExportCommand
         var command = new Command(
             "export",
             "Exports keys and values as JSON. Writes them to standard output, all as of one revision. kvctl import reads them, also into another cluster. "
-                + "Leases, locks and old versions are left out; for a full backup, see snapshot save."
+                + "Keys with a TTL or a lease, locks and old versions are left out; for a full backup, see snapshot save."
         )
         {
             prefix,
@@ -54,28 +53,20 @@ internal static class ExportCommand
                 Revision = await at.ResolveAsync(session, cancellationToken),
             };
             long keys = 0;
-            long locks = 0;
             long leased = 0;
             ProgressTimer progress = new();
-            KeyRange range = KeyRange.Prefix(common);
-            HashSet<ByteSequence>? claims = null;
-            IAsyncEnumerable<ListPage> pages = session.Client.ListPagesAsync(range, options, cancellationToken);
+            IAsyncEnumerable<ListPage> pages = session.Client.ListPagesAsync(
+                KeyRange.Prefix(common),
+                options,
+                cancellationToken
+            );
             await foreach (StoreEntry item in pages.SelectMany(page => page.Entries))
             {
-                // Skip the keys of locks, which are called claims. An import would make a claim permanent, which would
-                // take the lock from its holder and block etcd's clients for ever. Skip the key of an election's leader
-                // too: it has a claim with the same lease below it.
+                // An import would make such a key permanent: a dead process would stay registered, or hold its lock for ever.
                 if (item.Lease != 0)
                 {
-                    claims ??= await ListClaimsAsync(session, range, options.Revision, cancellationToken);
-                    if (
-                        LockClaim.IsClaim(item.Key.Span, item.Lease)
-                        || claims.Contains(LockClaim.KeyOf(item.Key.Span, item.Lease))
-                    )
-                    {
-                        locks++;
-                        continue;
-                    }
+                    leased++;
+                    continue;
                 }
 
                 if (document is null)
@@ -88,7 +79,6 @@ internal static class ExportCommand
                 }
 
                 keys++;
-                leased += item.Lease == 0 ? 0 : 1;
                 if (progress.TryPass())
                 {
                     session.Note($"exported {TextFormat.Count(keys, "key")} so far");
@@ -96,46 +86,14 @@ internal static class ExportCommand
             }
 
             document?.WriteTo(session.Io.Output);
-            Summarize(session, keys, locks, leased);
+            session.Note($"exported {TextFormat.Count(keys, "key")}");
+            if (leased > 0)
+            {
+                session.Note($"left out {TextFormat.Count(leased, "key")} with a TTL or a lease");
+            }
+
             return ExitCode.Ok;
         });
         return command;
-    }
-
-    private static async Task<HashSet<ByteSequence>> ListClaimsAsync(
-        Session session,
-        KeyRange range,
-        long? revision,
-        CancellationToken cancellationToken
-    )
-    {
-        ListOptions options = new()
-        {
-            Consistency = session.Consistency,
-            Revision = revision,
-            KeysOnly = true,
-        };
-        return await session
-            .Client.ListPagesAsync(range, options, cancellationToken)
-            .SelectMany(page => page.Entries)
-            .Where(item => LockClaim.IsClaim(item.Key.Span, item.Lease))
-            .Select(item => item.Key)
-            .ToHashSetAsync(cancellationToken: cancellationToken);
-    }
-
-    private static void Summarize(Session session, long keys, long locks, long leased)
-    {
-        session.Note($"exported {TextFormat.Count(keys, "key")}");
-        if (locks > 0)
-        {
-            session.Note($"left out {TextFormat.Count(locks, "key")} of locks and elections");
-        }
-
-        if (leased > 0)
-        {
-            session.Note(
-                $"warning: an import makes {TextFormat.Count(leased, "key")} with a lease permanent, such as a registration"
-            );
-        }
     }
 }

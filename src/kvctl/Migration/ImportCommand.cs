@@ -15,8 +15,7 @@ internal static class ImportCommand
     private const string Description =
         "Imports keys and values from a file. Existing keys are replaced; others stay, unless you give --prune. A malformed file changes nothing. Up to 128 "
         + "changes and 4 MiB are applied atomically, as one revision. If a larger import stops halfway, run it again.\n\n"
-        + "An import of ndjson into a store without keys first raises the revision and compacts all history, so that migrated clients read everything "
-        + "again. It does not do that if the history has deleted keys where the file's keys go.";
+        + "An import of ndjson into a store without keys or history first raises the revision, so that migrated clients read everything again.";
 
     public static Command Create()
     {
@@ -95,7 +94,18 @@ internal static class ImportCommand
         if (options.Format == FileFormat.Ndjson && file.Count > 0)
         {
             // Clients that move here from another store must not see the revision go back.
-            await BumpIfMigratingAsync(session, file, options.IsDryRun, cancellationToken);
+            await BumpIfMigratingAsync(session, options.IsDryRun, cancellationToken);
+        }
+
+        if (plan.Puts > 0)
+        {
+            await TtlWarning.NoteAsync(
+                session,
+                file.FindBounds(),
+                revision: null,
+                plan.Changes.Select(change => change.Key),
+                cancellationToken
+            );
         }
 
         if (options.IsDryRun)
@@ -141,7 +151,6 @@ internal static class ImportCommand
         KeyRange range = options.Prunes ? KeyRange.Prefix(file.Prefix) : file.FindBounds();
         long unchanged = 0;
         long notPruned = 0;
-        long madePermanent = 0;
         await foreach (
             StoreEntry stored in session
                 .Client.ListPagesAsync(range, options: null, cancellationToken)
@@ -158,16 +167,6 @@ internal static class ImportCommand
             else if (put is not null)
             {
                 changes[put.Key] = put with { Before = before };
-                if (stored.Lease != 0)
-                {
-                    madePermanent++;
-                    if (madePermanent <= LeasedKeysShown)
-                    {
-                        session.Note(
-                            $"warning: '{TerminalEscaper.Line(stored.Key.Span)}' has a lease; the import makes it permanent"
-                        );
-                    }
-                }
             }
             else if (options.Prunes && stored.Lease == 0)
             {
@@ -183,9 +182,9 @@ internal static class ImportCommand
             }
         }
 
-        if (Math.Max(notPruned, madePermanent) > LeasedKeysShown)
+        if (notPruned > LeasedKeysShown)
         {
-            session.Note($"keys with a lease, in all: {notPruned} not pruned, {madePermanent} made permanent");
+            session.Note($"keys with a lease, in all: {notPruned} not pruned");
         }
 
         return ImportPlan.Of(changes.Values, unchanged);
@@ -272,15 +271,10 @@ internal static class ImportCommand
 
     /// <summary>
     /// Raises the store's revision if the import is a migration, because clients may still hold revision numbers from
-    /// the old store. That compacts all history. So the import is no migration if the store has keys, or if it had keys
-    /// where the file's go: somebody may need to revert their deletion. Deleted keys elsewhere do not count.
+    /// the old store. That compacts all history. So the import is no migration if the store has keys, or any history:
+    /// somebody may need to undo a deletion.
     /// </summary>
-    private static async Task BumpIfMigratingAsync(
-        Session session,
-        ImportFile file,
-        bool isDryRun,
-        CancellationToken cancellationToken
-    )
+    private static async Task BumpIfMigratingAsync(Session session, bool isDryRun, CancellationToken cancellationToken)
     {
         RaftStoreClient client = session.Client;
         string whyNot;
@@ -293,11 +287,7 @@ internal static class ImportCommand
             }
             else if (
                 await client
-                    .History.LogAsync(
-                        file.Prefix is [] ? file.FindBounds() : KeyRange.Prefix(file.Prefix),
-                        new LogOptions { PageSize = 1 },
-                        cancellationToken
-                    )
+                    .History.LogAsync(KeyRange.All, new LogOptions { PageSize = 1 }, cancellationToken)
                     .AnyAsync(cancellationToken)
             )
             {

@@ -60,6 +60,13 @@ internal static class NdjsonFormat
             JsonElement item = document.RootElement;
             JsonElement key = item.GetProperty("key");
             JsonElement value = item.GetProperty("value");
+
+            // The items of the HTTP API and of kvctl get -o json name their lease.
+            if (item.TryGetProperty("lease", out JsonElement lease) && lease.ToString() is not ("" or "0"))
+            {
+                return (null, "has a \"lease\", but would become permanent; remove the line or that field");
+            }
+
             return (item.TryGetProperty("encoding", out JsonElement encoding) ? encoding.GetString() : null) switch
             {
                 "utf8" => (

@@ -78,14 +78,12 @@ public sealed class ForkTests
     }
 
     [Fact]
-    public async Task Import_IntoAClusterWithoutKeys_ContinuesAboveTheSource()
+    public async Task Import_IntoANewCluster_ContinuesAboveTheSource()
     {
         const long SourceRevision = 51;
         using LoopbackCluster to = await LoopbackCluster.StartAsync(Launchers.Any, 1);
         string file = Path.Combine(to.Directory, "keys.ndjson");
         await File.WriteAllTextAsync(file, """{"key":"k","value":"49","encoding":"utf8"}""");
-        await to.PutAsync(to.Nodes[0], "trial", "");
-        await KvctlAsync("del", "trial", "--endpoints", to.Nodes[0].ClientAddress);
         using EtcdCaller early = new(to.Nodes[0].ClientUrl);
         using var watch = early.Open(EtcdMethods.Watch);
         await watch.CreateAsync(new WatchCreateRequest { Key = Bytes("deleted"), StartRevision = SourceRevision + 1 });

@@ -129,7 +129,7 @@ public sealed class DataCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(server, "put", "k", value);
 
-        Assert.Equal((0, value), (ran.Code, Assert.Single(server.Requests).BodyText));
+        Assert.Equal((0, value), (ran.Code, Assert.Single(server.Requests, IsPut).BodyText));
     }
 
     [Fact]
@@ -196,7 +196,7 @@ public sealed class DataCommandTests
 
         Assert.Equal("revision 7, version 3\nprevious old\n", replaced.Text);
         Assert.Equal("""{"applied":true,"revision":7,"version":1,"prev":null}""" + "\n", created.Text);
-        Assert.All(server.Requests, request => Assert.Equal("/v1/kv/k?prev=true", request.Target));
+        Assert.All(server.Requests.Where(IsPut), request => Assert.Equal("/v1/kv/k?prev=true", request.Target));
     }
 
     [Theory]
@@ -331,7 +331,7 @@ public sealed class DataCommandTests
 
         Assert.Equal((0, ""), (ran.Code, ran.Error));
         Assert.Equal([1, 0, 255], server.Requests[0].Body);
-        Assert.Equal("@" + path, server.Requests[1].BodyText);
+        Assert.Equal("@" + path, server.Requests.Last(IsPut).BodyText);
         Assert.Contains($"use --file {path}", mistaken.Error);
     }
 
@@ -396,4 +396,6 @@ public sealed class DataCommandTests
         Assert.Equal((2, "kvctl: the key is not valid UTF-8"), (ran.Code, ran.Error.TrimEnd()));
         Assert.Empty(server.Requests);
     }
+
+    private static bool IsPut(ScriptedRequest request) => request.Method == "PUT";
 }

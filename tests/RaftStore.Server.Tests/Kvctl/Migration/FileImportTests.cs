@@ -6,6 +6,7 @@ using Microsoft.Extensions.Configuration;
 using provider::Microsoft.Extensions.Configuration;
 using RaftStore.Client;
 using RaftStore.Kvctl.Tests.Fakes;
+using RaftStore.Testing;
 
 namespace RaftStore.Kvctl.Tests.Migration;
 
@@ -68,20 +69,35 @@ public sealed class FileImportTests(ImportStore store) : IClassFixture<ImportSto
         Assert.Equal(await store.ListAsync(_prefix + "a/"), await store.ListAsync(_prefix + "b/"));
     }
 
-    [Fact]
-    public async Task Export_PrefixWithALockAndAnElection_LeavesOutTheirKeys()
+    [Theory]
+    [InlineData("ndjson")]
+    [InlineData("json")]
+    public async Task Export_KeysThatExpire_AreLeftOutAndCounted(string format)
     {
         await using ILeadership led = await store.Client.Elections.CampaignAsync(_prefix + "boss", "ada");
         await using ILockHandle held = await store.Client.Locks.AcquireAsync(_prefix + "job");
         await store.Client.PutAsync(_prefix + "state", "running", new PutOptions { Lease = held.Lease });
+        await store
+            .Client.Txn()
+            .Put(_prefix + "cache", "1", TimeSpan.FromHours(1))
+            .Put(_prefix + "kept", "1")
+            .CommitAsync();
 
-        Shell.Ran exported = await store.RunAsync("export", _prefix);
+        Shell.Ran exported = await store.RunAsync("export", _prefix, "--format", format);
+        await store.Client.DeleteRangeAsync(KeyRange.Prefix(_prefix));
+        await store.ImportAsync(exported.Text, format, "--prefix", _prefix);
 
-        Assert.Contains(
-            _prefix + "state",
-            Assert.Single(exported.Text.Split('\n', StringSplitOptions.RemoveEmptyEntries))
-        );
-        Assert.Contains("left out 3 keys of locks", exported.Error);
+        exported.AssertReports(0, "left out 5 keys with a TTL or a lease");
+        Assert.Equal(["kept=1"], await store.ListAsync(_prefix));
+    }
+
+    [Fact]
+    public async Task Import_ItemWithALease_IsRefused()
+    {
+        await store.Client.Txn().Put(_prefix + "a", "1", TimeSpan.FromHours(1)).CommitAsync();
+        Shell.Ran item = await store.RunAsync("get", _prefix + "a", "-o", "json");
+
+        (await store.ImportAsync(item.Text, "ndjson")).AssertReports(2, "would become permanent");
     }
 
     [Fact]
@@ -277,27 +293,33 @@ public sealed class FileImportTests(ImportStore store) : IClassFixture<ImportSto
     }
 
     [Theory]
-    [InlineData("cfg/deleted", "cfg/a", false)]
-    [InlineData("a", "a", false)]
-    [InlineData("trial", "a", true)]
-    public async Task Import_IntoAnEmptiedStore_CompactsOnlyUnrelatedHistory(
-        string deleted,
-        string imported,
-        bool isRaised
-    )
+    [InlineData("cfg/deleted", "cfg/a")]
+    [InlineData("a", "a")]
+    [InlineData("a/1", "b/1")]
+    public async Task Import_IntoAnEmptiedStore_KeepsTheHistoryAndSaysSo(string deleted, string imported)
     {
         await using ImportStore own = new();
         await own.InitializeAsync();
         await own.Client.PutAsync(deleted, "1");
-        long before = (await own.Client.Txn().Delete(deleted).Delete("other").CommitAsync()).Revision;
-        string line = $$"""{"key":"{{imported}}","value":"2","encoding":"utf8"}""";
+        long deletion = (await own.Client.Txn().Delete(deleted).Delete("other").CommitAsync()).Revision;
 
-        Shell.Ran preview = await own.ImportAsync(line, "ndjson", "--dry-run");
-        Assert.Equal((isRaised, before), (preview.Error.Contains("would first raise"), await own.RevisionAsync()));
-        Shell.Ran ran = await own.ImportAsync(line, "ndjson");
+        Shell.Ran ran = await own.ImportAsync($$"""{"key":"{{imported}}","value":"2","encoding":"utf8"}""", "ndjson");
 
-        Assert.Contains(isRaised ? "all earlier ones are compacted" : "the revision is not raised", ran.Error);
-        Assert.Equal(isRaised ? 2 : 0, (await own.RunAsync("get", deleted, "--at", $"{before - 1}")).Code);
+        ran.AssertReports(0, "the revision is not raised");
+        (await own.RunAsync("get", deleted, "--at", $"{deletion - 1}")).AssertExit(0, "1");
+    }
+
+    [Fact]
+    public async Task Import_IntoAStoreWithoutHistory_RaisesTheRevision()
+    {
+        await using RaftStoreTestCluster fresh = await RaftStoreTestCluster.StartAsync(
+            new RaftStoreTestClusterOptions { NodeCount = 1 }
+        );
+        string[] import = ["import", "-", "--endpoints", fresh.ConnectionString, "--timeout", "80s"];
+        byte[] line = """{"key":"a","value":"2","encoding":"utf8"}"""u8.ToArray();
+
+        (await Shell.RunAsync([.. import, "--dry-run"], line)).AssertReports(0, "would first raise");
+        (await Shell.RunAsync(import, line)).AssertReports(0, "revisions continue from");
     }
 
     [Fact]

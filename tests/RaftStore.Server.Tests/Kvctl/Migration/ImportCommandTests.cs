@@ -50,7 +50,7 @@ public sealed class ImportCommandTests
         imported.AssertExit(0, "imported 2 keys\n");
         Assert.Equal(
             """{"compare":[],"success":[{"put":{"key":"YQ==","value":"MQo=","prev":false}},{"put":{"key":"/w==","value":"AA==","prev":false}}],"failure":[]}""",
-            Assert.Single(target.Requests.Skip(1)).BodyText
+            Assert.Single(target.Requests, request => request.Method != "GET").BodyText
         );
     }
 

@@ -89,7 +89,7 @@ public sealed class ImportInputTests
         using var server = new ScriptedServer(
             (request, before) =>
                 request.Method == "GET" ? Reply.Problem(403, "permission-denied", null)
-                : before == 2 ? Reply.Json(200, """{"revision":8,"version":1}""")
+                : before == 3 ? Reply.Json(200, """{"revision":8,"version":1}""")
                 : Reply.Problem(413, "value-too-large", "not-applied")
         );
 

@@ -21,7 +21,7 @@ public sealed class ImportStore : IAsyncLifetime
         );
         Client = Cluster.CreateClient(options => options.Timeout = Eventually.Deadline);
 
-        // An import of ndjson would compact an empty store.
+        // An import of ndjson would raise the revision of a new store.
         await Client.PutAsync("other", "1");
     }
 
