@@ -132,7 +132,9 @@ internal static class TlsCommand
     private static X509Certificate2 LoadOrCreateCa(string directory)
     {
         string path = Path.Combine(directory, "ca");
-        if (!File.Exists(path + ".crt"))
+
+        // A key without its certificate may be the only copy, so it is never replaced.
+        if (!File.Exists(path + ".crt") && !File.Exists(path + ".key"))
         {
             using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
             CertificateRequest request = new("CN=RaftStore CA", key, HashAlgorithmName.SHA256);

@@ -119,12 +119,17 @@ internal sealed partial class ClusterDirectory(string root)
     /// <summary>Reads <c>cluster.conf</c>. Returns false if the file does not exist.</summary>
     public bool TryLoad()
     {
-        if (!File.Exists(ConfigFile))
+        string text;
+        try
+        {
+            text = File.ReadAllText(ConfigFile);
+        }
+        catch (IOException e) when (e is FileNotFoundException or DirectoryNotFoundException)
         {
             return false;
         }
 
-        if (ConfigLine().Match(File.ReadAllText(ConfigFile)) is not { Success: true, Groups: var fields })
+        if (ConfigLine().Match(text) is not { Success: true, Groups: var fields })
         {
             throw ClusterException.Usage($"{ConfigFile} is damaged; remove {root} to start again.");
         }

@@ -88,6 +88,15 @@ public sealed class TlsFilesTests : IDisposable
         string Expand(string text) => text.Replace("DIR", _directory.FullName);
     }
 
+    [Fact]
+    public async Task TlsInit_CaKeyWithoutItsCertificate_IsNotReplaced()
+    {
+        await File.WriteAllTextAsync(_directory.PathOf("ca.key"), "the only copy");
+
+        (await Shell.RunAsync(["tls", "init", _directory.FullName, "n1"])).AssertReports(2, "ca.crt");
+        Assert.Equal("the only copy", await File.ReadAllTextAsync(_directory.PathOf("ca.key")));
+    }
+
     /// <summary>Whether a handshake with a server at localhost succeeds.</summary>
     private static async Task<bool> AcceptsAsync(
         SslClientAuthenticationOptions options,
