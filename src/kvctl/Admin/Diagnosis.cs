@@ -294,7 +294,11 @@ internal static class Diagnosis
     {
         string name = row.Name ?? row.Address ?? "?";
         string reason = row.Failure?.Message
-            ?? (row.Address is null ? "its client address is unknown" : $"a different node is at {row.Address}");
+            ?? (
+                row.Address is null
+                    ? "its client address is unknown or has no TLS"
+                    : $"a different node is at {row.Address}"
+            );
         string silent = $"{name} does not respond: {reason.TrimEnd('.')}.";
 
         // Status is the node's own response, and null if it is silent. Member is its entry in the cluster's member

@@ -38,7 +38,7 @@ internal static class AuthCommand
             string user = name.GetValue(session);
             TokenInfo token = await session.Client.Auth.LogInAsync(
                 user,
-                Credentials.Password(session.Io, $"Password of {user}: "),
+                session.Protect(Credentials.Password(session.Io, $"Password of {user}: ")),
                 cancellationToken
             );
             var file = ContextFile.Read(session.Io);

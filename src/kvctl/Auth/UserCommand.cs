@@ -53,9 +53,7 @@ internal static class UserCommand
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             string user = name.GetValue(session);
-            string? password = noPassword.GetValue(session)
-                ? null
-                : Credentials.Password(session.Io, $"New password of {user}: ", NewPasswordVariable);
+            string? password = noPassword.GetValue(session) ? null : NewPassword(session, user);
             await session.Client.Auth.PutUserAsync(
                 user,
                 password,
@@ -67,6 +65,9 @@ internal static class UserCommand
         });
         return command;
     }
+
+    private static string NewPassword(Session session, string user) =>
+        session.Protect(Credentials.Password(session.Io, $"New password of {user}: ", NewPasswordVariable));
 
     private static Command CreatePassword()
     {
@@ -81,7 +82,7 @@ internal static class UserCommand
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             string user = name.GetValue(session);
-            string password = Credentials.Password(session.Io, $"New password of {user}: ", NewPasswordVariable);
+            string password = NewPassword(session, user);
             await session.Client.Auth.PutUserAsync(
                 user,
                 password,

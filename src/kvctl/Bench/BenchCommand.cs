@@ -105,6 +105,21 @@ internal static class BenchCommand
             BenchWorkload benchWorkload = ParseName("WORKLOAD", session.Parsed.GetValue(workload)!, Workloads);
             BenchTarget benchTarget = ParseName("--target", session.Parsed.GetValue(target)!, Targets);
 
+            if (benchWorkload != BenchWorkload.Mixed)
+            {
+                session.Refuse("unless the workload is mixed", reads);
+            }
+
+            if (benchTarget != BenchTarget.RaftStore)
+            {
+                session.Refuse(
+                    "on this --target",
+                    session.Parsed.RootCommandResult.Command.Options.Where(option =>
+                        option.Name is "--user" or "--token-file" or "--cluster-id" or "--timeout"
+                    )
+                );
+            }
+
             // 0 keys gives every write a new key. That leaves nothing to read, so only put allows it.
             long minKeys = benchWorkload == BenchWorkload.Put ? 0 : 1;
             long keyCount = session.Parsed.GetValue(keys) ?? (benchWorkload == BenchWorkload.Put ? 0 : DefaultReadKeys);
@@ -227,8 +242,8 @@ internal static class BenchCommand
             ? session.Endpoints
             : target switch
             {
-                BenchTarget.Etcd => [new Uri("http://127.0.0.1:2379")],
-                BenchTarget.Null => [new Uri("http://127.0.0.1:7480")],
+                BenchTarget.Etcd => [new Uri($"{session.Endpoints[0].Scheme}://127.0.0.1:2379")],
+                BenchTarget.Null => [new Uri($"{session.Endpoints[0].Scheme}://127.0.0.1:7480")],
                 _ => session.Endpoints,
             };
     }

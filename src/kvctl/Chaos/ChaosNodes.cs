@@ -17,7 +17,7 @@ internal sealed record ChaosNode(string Name, string Id, Uri? Address, string? Z
     {
         if (Address is null)
         {
-            return "its client address is not known";
+            return "its client address is not known or has no TLS";
         }
 
         try

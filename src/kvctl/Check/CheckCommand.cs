@@ -68,7 +68,8 @@ internal static class CheckCommand
         var command = new Command(
             "check",
             "Checks that the cluster is linearizable. Runs concurrent clients against all nodes, records every response, then looks for an order of the "
-                + "operations that explains them all. Exits with 6 if there is none, if a lease, session or lock breaks a rule, or if the nodes' states differ."
+                + "operations that explains them all. Exits with 6 if there is none, if a lease, session or lock breaks a rule, or if the nodes' states differ. "
+                + "With --consistency stale, it checks stale reads."
         )
         {
             duration,
@@ -108,6 +109,10 @@ internal static class CheckCommand
                 {
                     NodeControl = ChooseNodeControl(script.GetValue(session), checkOptions, session, kvctl),
                 };
+            }
+            else
+            {
+                session.Refuse("without a fault that kills or pauses nodes", script);
             }
 
             return RunAsync(session, checkOptions, cancellationToken);
@@ -180,7 +185,7 @@ internal static class CheckCommand
     }
 
     /// <summary>
-    /// Collects all members, including learners. A member without a known client address is reported as skipped.
+    /// Collects all members, including learners. A member without a usable client address is reported as skipped.
     /// </summary>
     private static CheckMembers MembersOf(ClusterStatus cluster, Session session)
     {
@@ -196,7 +201,7 @@ internal static class CheckCommand
             }
 
             bool isLearner = member.Role == "learner";
-            if (Uri.TryCreate(member.Client, UriKind.Absolute, out Uri? endpoint))
+            if (session.AddressOf(member) is { } endpoint)
             {
                 nodes.Add(new CheckTargetNode(member.Name, endpoint, isLearner, member.Zone));
             }

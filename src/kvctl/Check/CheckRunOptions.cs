@@ -127,7 +127,7 @@ internal sealed record SkippedMember(string Name, bool IsLearner)
 {
     /// <summary>The sentence that tells the user why the member was skipped.</summary>
     public string Message =>
-        $"{Name}{(IsLearner ? ", a learner," : string.Empty)} is left out: its client address is not known, so it gets no requests "
+        $"{Name}{(IsLearner ? ", a learner," : string.Empty)} is left out: its client address is not known or has no TLS, so it gets no requests "
         + $"and its state is not compared";
 }
 

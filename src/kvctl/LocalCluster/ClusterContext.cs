@@ -199,7 +199,7 @@ internal sealed class ClusterContext
                 name switch
                 {
                     "KVCTL_ENDPOINTS" => Cluster.Endpoints,
-                    "KVCTL_CACERT" => Cluster.CaFile ?? Io.Environment(name),
+                    "KVCTL_CACERT" => Cluster.CaFile,
                     _ => Io.Environment(name),
                 },
         };

@@ -198,7 +198,7 @@ internal sealed class ClusterView(
         string? clusterId = session.ClusterId ?? MostCommonCluster(initial);
         StatusResponse[] responses = [.. initial.Where(response => !IsForeign(response))];
         (ClusterStatus? cluster, bool isFromLeader) = await ClusterOfAsync(client, responses, cancellationToken);
-        Uri[] further = [.. UnqueriedMembers(cluster, responses)];
+        Uri[] further = [.. UnqueriedMembers(session, cluster, responses)];
         StatusResponse[] all =
         [
             .. responses,
@@ -209,7 +209,7 @@ internal sealed class ClusterView(
         return new ClusterView(
             clusterId ?? cluster?.ClusterId,
             cluster,
-            Merge(cluster, isFromLeader, all, session.HasExplicitEndpoints),
+            Merge(session, cluster, isFromLeader, all),
             [
                 .. initial
                     .Where(IsForeign)
@@ -313,7 +313,11 @@ internal sealed class ClusterView(
         return (null, false);
     }
 
-    private static IEnumerable<Uri> UnqueriedMembers(ClusterStatus? cluster, StatusResponse[] responses)
+    private static IEnumerable<Uri> UnqueriedMembers(
+        Session session,
+        ClusterStatus? cluster,
+        StatusResponse[] responses
+    )
     {
         var asked = responses
             .Select(response => response.Endpoint.Authority)
@@ -322,7 +326,7 @@ internal sealed class ClusterView(
         {
             if (
                 !Array.Exists(responses, response => response.Is(member))
-                && AddressOf(member) is { } address
+                && session.AddressOf(member) is { } address
                 && !asked.Contains(address.Authority)
             )
             {
@@ -335,10 +339,10 @@ internal sealed class ClusterView(
     /// Makes a row for each member, with its response, and then rows for the responses that are left.
     /// </summary>
     private static List<MemberRow> Merge(
+        Session session,
         ClusterStatus? cluster,
         bool isFromLeader,
-        StatusResponse[] responses,
-        bool hasExplicitEndpoints
+        StatusResponse[] responses
     )
     {
         var rows = new List<MemberRow>();
@@ -348,13 +352,13 @@ internal sealed class ClusterView(
             // An endpoint that did not respond has not said who it is, so it is matched by its address.
             StatusResponse? response = left.Find(candidate => candidate.Is(member))
                 ?? left.Find(candidate =>
-                    candidate.Status is null && AddressOf(member)?.Authority == candidate.Endpoint.Authority
+                    candidate.Status is null && session.AddressOf(member)?.Authority == candidate.Endpoint.Authority
                 );
             left.RemoveAll(candidate => candidate == response || candidate.Is(member));
             rows.Add(
                 new MemberRow(
                     member.Name,
-                    response?.Endpoint ?? AddressOf(member),
+                    response?.Endpoint ?? session.AddressOf(member),
                     response?.Status,
                     member,
                     isFromLeader,
@@ -370,7 +374,7 @@ internal sealed class ClusterView(
         {
             // An unreachable endpoint gets a row only if the user specified it, because some default endpoints are
             // usually unused.
-            if (response.Status is not null || hasExplicitEndpoints)
+            if (response.Status is not null || session.HasExplicitEndpoints)
             {
                 rows.Add(
                     new MemberRow(
@@ -390,13 +394,6 @@ internal sealed class ClusterView(
             .. rows.OrderBy(row => row.Name is null).ThenBy(row => row.Name ?? row.Address, StringComparer.Ordinal),
         ];
     }
-
-    private static Uri? AddressOf(ClusterMember member) =>
-        Uri.TryCreate(member.Client, UriKind.Absolute, out Uri? address)
-        && address.Scheme is "http" or "https"
-        && Uri.TryCreate(address.GetLeftPart(UriPartial.Authority), UriKind.Absolute, out Uri? origin)
-            ? origin
-            : null;
 
     private sealed record StatusResponse(
         Uri Endpoint,

@@ -4,15 +4,14 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Sessions;
 
-/// <summary>The options that all commands accept.</summary>
+/// <summary>The global options. <see cref="OptionScope"/> says which commands take them.</summary>
 internal sealed class GlobalOptions
 {
     /// <summary>
     /// The addresses used by the nodes that <c>scripts/cluster.sh</c> starts, and by a server that is started without
     /// flags.
     /// </summary>
-    public const string DefaultEndpoints =
-        "http://127.0.0.1:7401,http://127.0.0.1:7402,http://127.0.0.1:7403,http://127.0.0.1:7400";
+    public const string DefaultEndpoints = "127.0.0.1:7401,127.0.0.1:7402,127.0.0.1:7403,127.0.0.1:7400";
 
     private const int ClusterIdLength = 16;
 
@@ -57,13 +56,13 @@ internal sealed class GlobalOptions
     private readonly TextOption _caFile = new(
         "--cacert",
         "FILE",
-        "For https:// endpoints: the CA certificates to trust, in PEM. Default: KVCTL_CACERT, else "
+        "The CA certificates to trust, in PEM. Implies https. Default: KVCTL_CACERT, else "
             + "those of the saved context or the system."
     );
     private readonly TextOption _certificate = new(
         "--cert",
         "FILE",
-        "The client certificate, in PEM. Default: KVCTL_CERT."
+        "The client certificate, in PEM. Implies https. Default: KVCTL_CERT."
     );
     private readonly TextOption _key = new("--key", "FILE", "The key of --cert. Default: KVCTL_KEY.");
 
@@ -123,7 +122,7 @@ internal sealed class GlobalOptions
 
     /// <summary>
     /// Selects the cluster. The endpoints come from the command line, or else from KVCTL_ENDPOINTS, or else from the
-    /// current saved context.
+    /// current saved context. TLS files make https the scheme of the endpoints that have none.
     /// </summary>
     public TargetCluster Target(ParseResult parsed, CommandIo io)
     {
@@ -134,32 +133,33 @@ internal sealed class GlobalOptions
             throw new UsageException(name is null ? "--endpoints is empty" : "give either --endpoints or --context");
         }
 
-        string? text = given ?? (name is null ? io.Environment("KVCTL_ENDPOINTS") : null);
-        if (!string.IsNullOrWhiteSpace(text))
+        string source = given is null ? "KVCTL_ENDPOINTS" : "--endpoints";
+        string? text = given ?? (name is null ? io.Environment(source) : null);
+        SavedContext? context = null;
+        if (string.IsNullOrWhiteSpace(text))
         {
-            return new TargetCluster(
-                ParseEndpoints(given is null ? "KVCTL_ENDPOINTS" : "--endpoints", text),
-                IsExplicit: true,
-                ClusterId(parsed, io)
-            );
+            var file = ContextFile.Read(io);
+            name ??= file.Current;
+            context = name is null ? null : file.Get(name);
+            source = $"context {name}";
+            text = context?.Endpoints;
         }
 
-        var file = ContextFile.Read(io);
-        string? contextName = name ?? file.Current;
-        if (contextName is null)
+        bool hasTlsFiles =
+            (CaFile(parsed, io) ?? context?.CaFile ?? Path(parsed, io, _certificate, "KVCTL_CERT")) is not null;
+        List<Uri> endpoints = ParseEndpoints(source, text ?? DefaultEndpoints, hasTlsFiles ? "https://" : "http://");
+        if (
+            (parsed.GetValue(_caFile) ?? parsed.GetValue(_certificate)) is not null
+            && endpoints.Any(endpoint => endpoint.Scheme == "http")
+        )
         {
-            return new TargetCluster(
-                ParseEndpoints(source: "", DefaultEndpoints),
-                IsExplicit: false,
-                ClusterId(parsed, io)
-            );
+            throw new UsageException($"--cacert and --cert need TLS; use https:// in {source}");
         }
 
-        SavedContext context = file.Get(contextName);
         return new TargetCluster(
-            ParseEndpoints($"context {contextName}", context.Endpoints),
-            IsExplicit: true,
-            ClusterId(parsed, io) ?? context.ClusterId,
+            endpoints,
+            IsExplicit: text is not null,
+            ClusterId(parsed, io) ?? context?.ClusterId,
             context
         );
     }
@@ -189,12 +189,12 @@ internal sealed class GlobalOptions
 
     /// <summary>Parses addresses that are separated by commas.</summary>
     /// <exception cref="UsageException">An address is invalid, or the list is empty.</exception>
-    private static List<Uri> ParseEndpoints(string source, string text)
+    private static List<Uri> ParseEndpoints(string source, string text, string defaultScheme)
     {
         var endpoints = new List<Uri>();
         foreach (string part in text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries))
         {
-            string url = part.Contains("://") ? part : "http://" + part;
+            string url = part.Contains("://") ? part : defaultScheme + part;
             if (
                 !Uri.TryCreate(url, UriKind.Absolute, out Uri? endpoint)
                 || endpoint.Scheme is not ("http" or "https")
@@ -233,5 +233,5 @@ internal sealed record TargetCluster(
     IReadOnlyList<Uri> Endpoints,
     bool IsExplicit,
     string? ClusterId,
-    SavedContext? Context = null
+    SavedContext? Context
 );

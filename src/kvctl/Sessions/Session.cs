@@ -72,8 +72,9 @@ internal sealed class Session : IDisposable
     public bool HasCertificate => Tls?.ClientCertificateContext is not null;
 
     /// <summary>The <c>Authorization</c> header; null without credentials.</summary>
+    /// <inheritdoc cref="Protect" path="/exception"/>
     public AuthenticationHeaderValue? Authorization =>
-        TokenFile is { } file ? new AuthenticationHeaderValue("Bearer", file.Read()) : _authorization.Value;
+        Protect(TokenFile is { } file ? new AuthenticationHeaderValue("Bearer", file.Read()) : _authorization.Value);
 
     /// <summary>The file in <c>--token-file</c>; null without one.</summary>
     public TokenFile? TokenFile => _tokenFile.Value;
@@ -155,13 +156,14 @@ internal sealed class Session : IDisposable
             UnreachableRounds = 4,
             Timeout = Timeout,
             ConnectTimeout = ConnectTimeout,
-            Tls = Tls,
+            Tls = Endpoints.All(IsPlain) ? null : Tls,
             User = login?[0],
             Password = login?[1],
             Token = FixedToken,
             TokenFile = TokenFile?.RenewablePath,
         };
         configure(options);
+        Protect(options.Token);
         try
         {
             return new RaftStoreClient(options);
@@ -173,6 +175,35 @@ internal sealed class Session : IDisposable
     }
 
     public void Dispose() => _client?.Dispose();
+
+    /// <summary>Returns a secret that is about to be sent, or null for none.</summary>
+    /// <exception cref="UsageException">There are TLS files, but an endpoint would get the secret in clear.</exception>
+    public T Protect<T>(T secret) =>
+        secret is not null && Tls is not null && Endpoints.FirstOrDefault(IsPlain) is { } plain
+            ? throw new UsageException(
+                $"{plain} would get your credentials in clear. Use https://, or no TLS files in the variables and the context"
+            )
+            : secret;
+
+    /// <summary>A member's client address; null if it is unknown, or would lead from https down to http.</summary>
+    public Uri? AddressOf(ClusterMember member) =>
+        Uri.TryCreate(member.Client, UriKind.Absolute, out Uri? address)
+        && address.Scheme is "http" or "https"
+        && Uri.TryCreate(address.GetLeftPart(UriPartial.Authority), UriKind.Absolute, out Uri? origin)
+        && (!IsPlain(origin) || Endpoints.All(IsPlain) || Endpoints.Contains(origin))
+            ? origin
+            : null;
+
+    /// <summary>Refuses options that would have no effect, if they are on the command line.</summary>
+    /// <param name="when">Ends the sentence "OPTION has no effect", such as "with --count".</param>
+    /// <exception cref="UsageException">One of the options is given.</exception>
+    public void Refuse(string when, params IEnumerable<Option> options)
+    {
+        if (options.FirstOrDefault(option => Parsed.GetResult(option) is { Implicit: false }) is { } given)
+        {
+            throw new UsageException($"{given.Name} has no effect {when}; leave it out");
+        }
+    }
 
     /// <summary>
     /// The bytes of a prefix from the command line. Warns about a trailing asterisk, which is a wildcard only in a
@@ -287,6 +318,8 @@ internal sealed class Session : IDisposable
             Note($"warning: {warning}");
         }
     }
+
+    private static bool IsPlain(Uri address) => address.Scheme == "http";
 
     /// <summary>The fencing token in <see cref="FenceVariable"/>; null if that variable is not set.</summary>
     private Fence? ReadFence()

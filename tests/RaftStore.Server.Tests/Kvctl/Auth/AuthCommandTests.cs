@@ -56,7 +56,7 @@ public sealed class AuthCommandTests : IDisposable
         Assert.Null(await ShownAsync());
     }
 
-    // Defect: a saved login took precedence over a certificate on the command line.
+    // Defect: a saved login took precedence over a certificate.
     [Fact]
     public async Task Certificate_AfterLogin_TakesPrecedence()
     {
@@ -64,9 +64,17 @@ public sealed class AuthCommandTests : IDisposable
         made.AssertOk();
         await RunAsync("login", "ada");
 
-        Assert.Null(
-            await ShownAsync("--cert", Path.Combine(_home, "web.crt"), "--key", Path.Combine(_home, "web.key"))
-        );
+        Shell.Ran ran = await Shell.RunAsync(["get", "k"], environment: name => name switch
+            {
+                "HOME" => _home,
+                "KVCTL_ENDPOINTS" => $"{_server.Endpoint}",
+                "KVCTL_CERT" => Path.Combine(_home, "web.crt"),
+                "KVCTL_KEY" => Path.Combine(_home, "web.key"),
+                _ => null,
+            });
+
+        ran.AssertOk();
+        Assert.Null(_server.Requests[^1].Headers.GetValueOrDefault("Authorization"));
     }
 
     [Fact]
@@ -128,9 +136,10 @@ public sealed class AuthCommandTests : IDisposable
     }
 
     private Task<Shell.Ran> RunAsync(params string[] args) =>
-        Shell.RunAsync([.. args, "--endpoints", _server.Endpoint.Authority], [], isTerminal: false, name => name switch
+        Shell.RunAsync(args, [], isTerminal: false, name => name switch
             {
                 "HOME" => _home,
+                "KVCTL_ENDPOINTS" => $"{_server.Endpoint}",
                 "KVCTL_PASSWORD" => "secret",
                 _ => null,
             });
