@@ -145,19 +145,21 @@ internal static class CommandRunner
             }
         );
 
-        if ((LockCommand.FindAmbiguity(parsed) ?? ParseErrors.Of(parsed)) is { } problem)
+        string? problem = LockCommand.FindAmbiguity(parsed) ?? ParseErrors.Of(parsed);
+        if (problem is null && parsed.Action is HelpAction)
+        {
+            CommandHelp.Write(parsed.CommandResult.Command, io);
+            return ExitCode.Ok;
+        }
+
+        problem ??= OptionScope.FindIgnored(parsed);
+        if (problem is not null)
         {
             io.Note(problem);
             io.Say(
                 $"Try: {(ParseErrors.IsBeforeCommand(parsed) ? "kvctl" : parsed.CommandResult.Command.FullName())} --help"
             );
             return ExitCode.Usage;
-        }
-
-        if (parsed.Action is HelpAction)
-        {
-            CommandHelp.Write(parsed.CommandResult.Command, io);
-            return ExitCode.Ok;
         }
 
         // kvctl edit handles signals itself, because a Ctrl-C in the editor is meant for the editor.

@@ -53,11 +53,6 @@ internal static class TopCommand
         };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
-            if (session.IsJson)
-            {
-                throw new UsageException("top has no JSON; use kvctl status -o json, or /metrics");
-            }
-
             int tables = count.GetValue(session) ?? int.MaxValue;
             TimeSpan pause = interval.GetRequiredValue(session);
             try

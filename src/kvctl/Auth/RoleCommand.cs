@@ -84,6 +84,9 @@ internal static class RoleCommand
         (session.Parsed.GetValue(option) ?? []).Select(keys =>
             keys.IndexOf('*') switch
             {
+                < 0 when keys is [.., '/' or ':'] => throw new UsageException(
+                    $"{option.Name} {keys} would grant only that one key. For the prefix, write {option.Name} {ShellSyntax.Word(keys + "*")}"
+                ),
                 < 0 => new RolePermission { Access = access, Key = keys },
                 var star when star == keys.Length - 1 => new RolePermission { Access = access, Prefix = keys[..star] },
                 _ => throw new UsageException($"{option.Name} '{keys}': a * can only be at the end"),

@@ -50,6 +50,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
             )
             {
                 Leaders = _leaders,
+                ReadsStale = session.Consistency == ReadConsistency.Stale,
             }),
         ];
         try

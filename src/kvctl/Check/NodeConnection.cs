@@ -44,6 +44,9 @@ internal sealed class NodeConnection : IDisposable
     /// <summary>Records the leader that each response names; null to record nothing.</summary>
     public LeaderHistory? Leaders { get; init; }
 
+    /// <summary>Whether the reads of <see cref="RunAsync"/> ask for the node's own state.</summary>
+    public bool ReadsStale { get; init; }
+
     /// <summary>The number of running requests.</summary>
     public int InFlight => Volatile.Read(ref _inFlight);
 
@@ -139,7 +142,7 @@ internal sealed class NodeConnection : IDisposable
 
     public void Dispose() => _http.Dispose();
 
-    private static HttpRequestMessage Build(Operation operation)
+    private HttpRequestMessage Build(Operation operation)
     {
         if (IsTransaction(operation))
         {
@@ -148,12 +151,13 @@ internal sealed class NodeConnection : IDisposable
 
         string key = "/v1/kv/" + Uri.EscapeDataString(operation.Key);
         string at = operation.AtRevision >= 0 ? $"revision={operation.AtRevision.ToString()}" : string.Empty;
+        string query = ReadsStale ? $"consistency=stale&{at}" : at;
         HttpRequestMessage request = operation.Kind switch
         {
-            OperationKind.Get => new HttpRequestMessage(HttpMethod.Get, $"{key}?{at}"),
+            OperationKind.Get => new HttpRequestMessage(HttpMethod.Get, $"{key}?{query}"),
             OperationKind.Range => new HttpRequestMessage(
                 HttpMethod.Get,
-                $"/v1/kv?start={Uri.EscapeDataString(operation.Key)}&end={Uri.EscapeDataString(operation.End!)}&{at}"
+                $"/v1/kv?start={Uri.EscapeDataString(operation.Key)}&end={Uri.EscapeDataString(operation.End!)}&{query}"
             ),
             OperationKind.Put => new HttpRequestMessage(HttpMethod.Put, key)
             {

@@ -415,7 +415,7 @@ internal static class Examples
         # Add this line to ~/.bashrc
         source <(kvctl completion bash)
 
-        # Show the options that all commands have
+        # Show the global options
         kvctl options
         """;
 

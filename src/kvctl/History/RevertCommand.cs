@@ -106,10 +106,9 @@ internal sealed class RevertCommand
         Moment to = _to.GetValue(session)!;
         string? target = _fromBackup.GetValue(session);
 
-        // The options of the backup archive mean nothing without a backup.
-        if (target is null && _archive.FirstGiven(session) is { } stray)
+        if (target is null)
         {
-            throw new UsageException($"{stray.Name} needs --from-backup");
+            session.Refuse("without --from-backup", _archive.All);
         }
 
         BackupRevert? backup = target is null ? null : new(session, range);

@@ -43,6 +43,11 @@ internal static class ListCommand
                 start.GetValue(session),
                 end.GetValue(session)
             );
+            if (count.GetValue(session))
+            {
+                session.Refuse("with --count", limit, reverse);
+            }
+
             long? limitValue = limit.GetValue(session);
             long? past = await at.ResolveAsync(session, cancellationToken);
             var options = new ListOptions

@@ -1,4 +1,3 @@
-using System.CommandLine.Parsing;
 using RaftStore.Kvctl.Chaos;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
@@ -141,19 +140,6 @@ internal static class ClusterCommand
         var cluster = new ClusterManager(context, new NodeSupervisor(context));
         try
         {
-            // The parser accepts kvctl's global options everywhere. Refuse all but this command's own.
-            if (
-                parsed.Tokens.FirstOrDefault(token =>
-                    token is { Type: TokenType.Option, Value: not ("--tls" or "--zones" or "-f" or "--read-replica") }
-                ) is
-                { } option
-            )
-            {
-                throw ClusterException.Usage(
-                    $"{option.Value} does not apply to a local cluster; see kvctl cluster --help."
-                );
-            }
-
             // Validate the timeout now. A nested kvctl command would refuse it only after this one has made changes.
             if (context.Io.Variable("KVCTL_TIMEOUT") is { } timeout)
             {

@@ -24,10 +24,15 @@ internal sealed class Credentials
 
     public void AddTo(RootCommand root) => root.AddRecursive(_user, _tokenFile);
 
-    /// <summary>The file in <c>--token-file</c>; null without that option, or with <c>--user</c>.</summary>
-    /// <exception cref="UsageException">The file is empty, or cannot be read.</exception>
+    /// <summary>The file in <c>--token-file</c>; null without that option.</summary>
+    /// <exception cref="UsageException">The file is empty or cannot be read, or <c>--user</c> is given too.</exception>
     public TokenFile? OpenTokenFile(ParseResult parsed, CommandIo io) =>
-        parsed.GetValue(_user) is null && parsed.GetValue(_tokenFile) is { } path ? new TokenFile(io, path) : null;
+        parsed.GetValue(_tokenFile) switch
+        {
+            null => null,
+            var path when parsed.GetValue(_user) is null => new TokenFile(io, path),
+            _ => throw new UsageException("give either --user or --token-file"),
+        };
 
     /// <summary>The <c>Authorization</c> header, unless there is a token file; null to send none.</summary>
     /// <param name="hasCertificate">

@@ -141,9 +141,7 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
 
         using LoopbackCluster restored = new(1);
         TestNode only = restored.Nodes[0];
-        await KvctlAsync(
-            0,
-            Nodes,
+        (int code, string printed) = await ServerProcess.KvctlAsync(
             "snapshot",
             "restore",
             backup,
@@ -154,6 +152,7 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
             "--peer",
             only.PeerAddress
         );
+        Assert.True(code == 0, printed);
         only.Start();
         await restored.AllReadyAsync();
         Assert.Equal(keys, await KeysAsync(only));

@@ -20,6 +20,26 @@ public sealed class NodeConnectionTests
     private static readonly Operation Delete = Get with { Kind = OperationKind.Delete };
     private static readonly Operation List = Get with { Kind = OperationKind.Range, Key = "check/a", End = "check/z" };
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Reads_AskForTheConsistencyOfTheCheck(bool isStale)
+    {
+        using ScriptedServer server = new(Reply.Empty(503));
+        using NodeConnection connection = new(new("n1", server.Endpoint), Stopwatch.StartNew(), Eventually.Deadline)
+        {
+            ReadsStale = isStale,
+        };
+
+        await connection.RunAsync(Get);
+        await connection.RunAsync(List);
+
+        Assert.Equal(
+            [isStale, isStale],
+            server.Requests.Select(request => request.Target.Contains("consistency=stale"))
+        );
+    }
+
     // HttpClient (.NET 10.0.12) throws a bare SocketException if the reset arrives just after it has connected. Some of
     // the attempts hit that race.
     [Fact]

@@ -130,13 +130,24 @@ public sealed class ClusterCommandTests : IDisposable
     [InlineData("up --tls", "DATA_DIR holds a cluster without TLS.")]
     [InlineData("kill", "Which node?")]
     [InlineData("kill 4", "there is no node '4'; there are n1, n2, n3")]
-    [InlineData("wipe --endpoints 127.0.0.1:1", "--endpoints does not apply")]
+    [InlineData("wipe --endpoints 127.0.0.1:1", "kvctl: --endpoints does not apply")]
     public async Task Command_WrongArgument_ExitsWith2(string line, string message)
     {
         Shell.Ran ran = await RunAsync(line);
 
         Assert.Equal(2, ran.Code);
         Assert.StartsWith(message, ran.Error.Replace(_cluster.Root, "DATA_DIR"));
+    }
+
+    [Fact]
+    public async Task Down_ConfigurationCannotBeRead_ReportsTheErrorAndNotAMissingCluster()
+    {
+        // Unlike a missing permission, this also stops root.
+        string configuration = Path.Combine(_cluster.Root, "cluster.conf");
+        File.Delete(configuration);
+        Directory.CreateDirectory(configuration);
+
+        (await RunAsync("down")).AssertReports(1, configuration);
     }
 
     public void Dispose()
