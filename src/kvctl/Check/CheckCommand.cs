@@ -68,8 +68,8 @@ internal static class CheckCommand
         var command = new Command(
             "check",
             "Checks that the cluster is linearizable. Runs concurrent clients against all nodes, records every response, then looks for an order of the "
-                + "operations that explains them all. Exits with 6 if there is none, if a lease, session or lock breaks a rule, or if the nodes' states differ. "
-                + "With --consistency stale, it checks stale reads."
+                + "operations that explains them all. Exits with 6 if there is none, if a lease, session or lock breaks a rule, or if the nodes' states "
+                + "differ. With --consistency stale, it checks stale reads."
         )
         {
             duration,

@@ -71,7 +71,7 @@ internal sealed partial class Orphans
         }
     }
 
-    /// <summary>Lazy and newest first, so that a signal reaches even a process that lives only to fork the next.</summary>
+    /// <summary>Lazy and newest first, so that a signal reaches even a process that only forks and exits.</summary>
     private static IEnumerable<int> Children() =>
         Directory
             .GetDirectories("/proc")

@@ -62,7 +62,7 @@ internal static class ExportCommand
             );
             await foreach (StoreEntry item in pages.SelectMany(page => page.Entries))
             {
-                // An import would make such a key permanent: a dead process would stay registered, or hold its lock for ever.
+                // An import would make such a key permanent: a dead process would keep its registration or lock.
                 if (item.Lease != 0)
                 {
                     leased++;

@@ -29,7 +29,7 @@ internal sealed record CommandIo
     /// <summary>Reads an environment variable.</summary>
     public Func<string, string?> Environment { get; init; } = _ => null;
 
-    /// <summary>Whether nothing but the command runs in this process, so that it may treat every child as its own.</summary>
+    /// <summary>Whether only the command runs in this process, so that it may treat each child as its own.</summary>
     public bool OwnsProcess { get; init; }
 
     /// <summary>Whether the input comes from a terminal.</summary>
