@@ -251,7 +251,10 @@ public sealed class OptionScopeTests : IDisposable
         Directory.CreateDirectory(_directory.PathOf("kvctl"));
         await File.WriteAllTextAsync(
             _directory.PathOf("kvctl/contexts.json"),
-            $$"""{"contexts":{"saved":{"endpoints":"{{server.Endpoint}}"} },"tokens":{"{{server.Endpoint}}":"login"} }"""
+            $$"""
+            {"contexts":{"saved":{"endpoints":"{{server.Endpoint}}"} },
+             "tokens":{"{{server.Endpoint}}":"login","https://{{server.Endpoint.Authority}}/":"login"} }
+            """
         );
         Dictionary<string, string> variables = new()
         {
