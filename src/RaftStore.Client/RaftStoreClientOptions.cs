@@ -94,8 +94,11 @@ public sealed class RaftStoreClientOptions
 
     /// <summary>
     /// TLS options to use instead of <see cref="CaFile"/>, <see cref="CertificateFile"/> and <see cref="KeyFile"/>.
+    /// Like those, they need https in all <see cref="Endpoints"/>.
     /// </summary>
     public SslClientAuthenticationOptions? Tls { get; set; }
+
+    internal bool UsesTls => (Tls ?? (object?)CaFile ?? CertificateFile) is not null;
 
     /// <summary>
     /// Pins the client to the cluster with this id, as <c>kvctl status</c> shows it. A pinned client does not follow a
@@ -282,12 +285,14 @@ public sealed class RaftStoreClientOptions
         Require(MaxResponseBytes > 0, "MaxResponseBytes must be at least 1.");
         Require(Serializer is not null, "Serializer must not be null.");
         Require(TimeProvider is not null, "TimeProvider must not be null.");
-        bool hasFiles = (CaFile ?? CertificateFile ?? KeyFile) is not null;
         Require(KeyFile is null || CertificateFile is not null, "KeyFile needs CertificateFile.");
-        Require(!hasFiles || Tls is null, "Give either Tls, or CaFile, CertificateFile and KeyFile.");
         Require(
-            !hasFiles || Endpoints.All(endpoint => endpoint.Scheme == Uri.UriSchemeHttps),
-            "CaFile and CertificateFile need https:// in Endpoints."
+            (CaFile ?? CertificateFile) is null || Tls is null,
+            "Give either Tls, or CaFile, CertificateFile and KeyFile."
+        );
+        Require(
+            !UsesTls || Endpoints.All(endpoint => endpoint.Scheme == Uri.UriSchemeHttps),
+            "Tls, CaFile and CertificateFile need https:// in Endpoints."
         );
 
         // Reading throws if a TLS file is missing or invalid.

@@ -71,8 +71,7 @@ internal static partial class ConnectionString
         bool? isTls = Flag("Tls");
         if (parts.TryGetValue("Endpoints", out string? endpoints))
         {
-            bool hasTlsFiles = options.CaFile is not null || options.CertificateFile is not null;
-            string scheme = (isTls ?? hasTlsFiles) ? "https" : "http";
+            string scheme = (isTls ?? options.UsesTls) ? "https" : "http";
             options.Endpoints =
             [
                 .. endpoints
