@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Checks what must hold before you submit a change: the format, a Release build
-# without warnings, with the analyzers on src, and "dotnet test".
+# without warnings, with the analyzers, and "dotnet test".
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
@@ -14,5 +14,5 @@ check_format
 
 echo "Building with warnings as errors …"
 export Strict=true
-build_quick_tier
+build_strictly
 scripts/test.sh --no-build

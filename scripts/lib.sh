@@ -140,8 +140,8 @@ check_format() (
   fi
 )
 
-# Builds what "dotnet test" needs, with the analyzers on src. The caller exports Strict=true, or a later build would compile everything again.
-build_quick_tier() { dotnet_build "$REPO/RaftStore.sln" -t:BuildQuickTier -clp:NoSummary -p:RestoreLockedMode=true; }
+# Builds everything with the analyzers. The caller exports Strict=true, or a later build would compile everything again.
+build_strictly() { dotnet_build "$REPO/RaftStore.sln" -clp:NoSummary -p:RestoreLockedMode=true; }
 
 # A checksum of the names, sizes and modification times of all sources, so a removed file changes it too.
 source_fingerprint() {

@@ -23,7 +23,7 @@ jobs:
       - uses: actions/setup-dotnet@d4c94342e560b34958eacfc5d055d21461ed1c5d # v5.0.0
         with:
           global-json-file: global.json
-      - name: Check the format, build with warnings as errors, and run the quick tier
+      - name: Check the format, lint, build with warnings as errors, and run the quick tier
         run: .ci/run
 
   # These systems are only for development. docs/develop-on-windows-or-macos.md says what has been tested on them.
@@ -55,9 +55,7 @@ jobs:
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
         with:
           persist-credentials: false
-      # The runner's image has shellcheck and Go.
-      - name: shellcheck
-        run: shellcheck scripts/* .ci/run findings/*.sh
+      # The runner's image has Go.
       - name: actionlint
         run: go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 

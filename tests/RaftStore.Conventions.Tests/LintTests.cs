@@ -3,25 +3,19 @@ using RaftStore.TestKit.Processes;
 
 namespace RaftStore.Conventions.Tests;
 
-/// <summary>The shell scripts and the GitHub workflow pass their linters.</summary>
+/// <summary>The GitHub workflows pass their linter. <c>.ci/run</c> has the other linters.</summary>
 [Trait("Category", "Extended")]
 public sealed class LintTests
 {
     [Fact]
-    public Task Scripts_Shellcheck_FindsNothing() =>
-        LintAsync("shellcheck", Repository.Files(".sh").Union(["scripts/kvctl", "scripts/raftstore", ".ci/run"]));
-
-    [Fact]
-    public Task Workflows_Actionlint_FindsNothing() =>
-        LintAsync("actionlint", Directory.GetFiles(Path.Combine(Repository.Root, ".github", "workflows")));
-
-    private static async Task LintAsync(string linter, IEnumerable<string> files)
+    public async Task Workflows_Actionlint_FindsNothing()
     {
-        Requires.Programs(linter);
+        Requires.Programs("actionlint");
+        string[] files = Directory.GetFiles(Path.Combine(Repository.Root, ".github", "workflows"));
         ProgramResult ran = await ProgramResult.RunAsync(
-            new ProcessStartInfo(linter, files) { WorkingDirectory = Repository.Root }
+            new ProcessStartInfo("actionlint", files) { WorkingDirectory = Repository.Root }
         );
 
-        Assert.True(ran.Code == 0, $"{linter} exited with {ran.Code}:\n{ran.Printed}");
+        Assert.True(ran.Code == 0, $"actionlint exited with {ran.Code}:\n{ran.Printed}");
     }
 }
