@@ -93,10 +93,6 @@ internal sealed class ArchiveOptions
         }
     }
 
-    /// <summary>The first of these options that is on the command line; null if none is.</summary>
-    public Option? FirstGiven(Session session) =>
-        All.FirstOrDefault(option => session.Parsed.GetResult(option) is { Implicit: false });
-
     /// <summary>The cluster that <c>--source-cluster</c> names; null without that option.</summary>
     public ClusterId? SourceCluster(Session session)
     {

@@ -151,11 +151,7 @@ internal sealed class BackupCommand
 
     private async Task<int> ShowStatusAsync(Session session, CancellationToken cancellationToken)
     {
-        if (_archive.FirstGiven(session) is { } stray)
-        {
-            throw new UsageException($"{stray.Name} needs TARGET");
-        }
-
+        session.Refuse("without TARGET", _archive.All);
         BackupStatus status = await session.Client.Maintenance.BackupsAsync(cancellationToken: cancellationToken);
         if (session.IsJson)
         {

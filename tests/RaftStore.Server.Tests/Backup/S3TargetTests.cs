@@ -252,7 +252,7 @@ public sealed class S3TargetTests : IDisposable
     {
         Shell.Ran ran = await Shell.RunAsync(["backup", "list", "--s3-version-at", "now"]);
 
-        Assert.Contains("--s3-version-at needs TARGET", ran.Error);
+        Assert.Contains("--s3-version-at has no effect without TARGET", ran.Error);
         Assert.Equal(2, ran.Code);
     }
 
