@@ -126,6 +126,11 @@ round() {
   call ada POST '/v1/auth/login#[1-1001]' '{"user":"ada","password":"secret"}'
   call root POST /v1/auth/tokens '{"name":"machine'"$1"'","roles":["ada"]}'
 
+  # A write with a login, and its logout.
+  token=$(call "" POST /v1/auth/login '{"user":"root","password":"secret"}' | sed -E 's/.*"token":"([^"]+).*/\1/')
+  call "" PUT "/v1/kv/login/$1" value "Authorization: Bearer $token"
+  call "" POST /v1/auth/logout '{}' "Authorization: Bearer $token"
+
   # An issuer, and a write with its token.
   call root POST /v1/auth/access '{"access":{"issuers":[{"name":"local","issuer":"local","audiences":["raftstore"],
     "jwks":'"$(jwks_of "$work/issuer.key")"',"rules":[{"claims":{"/sub":"job'"$1"'"},"user":"ada"}]}]}}'
