@@ -74,8 +74,10 @@
 #   Hostile       hostile clients against three nearly full nodes in cgroups of
 #                 512 MiB, for HOSTILE_SECONDS=N (1800); floods of streams against
 #                 the smallest node, for FLOOD_SECONDS=N (15) each; costly writes
-#                 on half a core, for COSTLY_SECONDS=N (300); needs root, the
-#                 native build and an idle machine, so it runs only if named
+#                 on half a core, for COSTLY_SECONDS=N (300); the largest writes
+#                 on the smallest nodes, for LARGE_SECONDS=N (300) each; needs
+#                 root, the native build and an idle machine, so it runs only if
+#                 named
 #   Issuers       the tokens of kube-apiserver, Vault and oidc-provider, while
 #                 their keys rotate; single sign-on in Chromium
 #   Kubernetes    kubeadm's checks, kube-apiserver and the controller manager;
@@ -224,7 +226,11 @@ need_helm() { from_conda helm 'helm kubectl' "kubernetes-helm=$HELM_VERSION" "ku
 need_s3() { from_conda s3 'minio weed garage rclone' minio-server=2025.01.20.14.49.07 seaweedfs=4.18 garage=2.2.0 rclone=1.73.3; }
 need_vault() { from_conda vault 'vault consul' vault=2.0.1 consul=1.7.3; }
 need_chromium() { has chromium || require_packages chromium fonts-inter; }
-need_pod_tools() { from_debian ip:iproute2 nft:nftables curl:curl openssl:openssl nginx:nginx haproxy:haproxy; }
+need_pod_tools() {
+  from_debian ip:iproute2 nft:nftables curl:curl openssl:openssl nginx:nginx haproxy:haproxy
+  require_packages libnginx-mod-stream
+}
+
 need_wirefilter() { from_debian ip:iproute2 nft:nftables wirefilter:vde2; }
 
 need_consumers() {

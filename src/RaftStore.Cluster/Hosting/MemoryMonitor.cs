@@ -27,7 +27,8 @@ internal sealed class MemoryMonitor : IDisposable
     private const long IdleBytes = 256 << 10;
 
     /// <summary>
-    /// The minimum time between forced garbage collections, as a multiple of the last collection's duration.
+    /// The minimum time between forced garbage collections, as a multiple of the last collection's duration. It does
+    /// not apply above the budget, where slower writes are better than a killed process.
     /// </summary>
     private const int PauseFactor = 10;
 
@@ -45,12 +46,19 @@ internal sealed class MemoryMonitor : IDisposable
     private readonly MemoryBudget _budget;
     private readonly IProcessTuning? _tuning;
     private readonly ILogger _log;
+
+    /// <summary>Guards the decision to collect, which any thread may ask for.</summary>
+    private readonly Lock _gate = new();
+
     private volatile bool _isStopped;
     private int _intervalMs = IntervalMs;
     private bool _isLow;
     private long _warnedQuotaBytes;
     private long _nextCollectionMs;
     private long _lastPauseMs;
+
+    /// <summary>The copies of the messages that have arrived since one of them last caused a check.</summary>
+    private long _arrivedBytes;
 
     /// <summary>The store's size plus all bytes ever allocated, at the last check.</summary>
     private long _checkedBytes;
@@ -77,6 +85,7 @@ internal sealed class MemoryMonitor : IDisposable
         _budget = budget;
         _tuning = tuning;
         _log = log;
+        budget.MakeRoomFor = MakeRoomFor;
 
         // A timer would wake several threads for each check, and would fire late while the thread pool is busy.
         supervisor.StartThread(Job.MemoryMonitor, "raftstore-memory", Run);
@@ -84,6 +93,23 @@ internal sealed class MemoryMonitor : IDisposable
 
     /// <inheritdoc/>
     public void Dispose() => _isStopped = true;
+
+    /// <summary>
+    /// Collects garbage on the caller's thread if the copies of a message would not fit otherwise. The periodic check
+    /// alone comes too late, because the largest writes can allocate a whole budget within its interval.
+    /// </summary>
+    public void MakeRoomFor(long messageBytes)
+    {
+        long copyBytes = messageBytes * MemoryBudget.WriteCopies;
+        if (
+            messageBytes > MemoryBudget.FreeBytes
+            && Interlocked.Add(ref _arrivedBytes, copyBytes) >= MarginBytes(_budget)
+        )
+        {
+            Volatile.Write(ref _arrivedBytes, 0);
+            CollectIfDue(_replica.StoreMemoryBytes, copyBytes);
+        }
+    }
 
     /// <summary>
     /// Whether memory is low. To avoid flapping, the low-memory state ends only when usage is well below the threshold.
@@ -127,7 +153,7 @@ internal sealed class MemoryMonitor : IDisposable
         // The larger the store, the less memory is left for requests and responses.
         _budget.ReportStore(storeBytes, _replica.View?.Limits.MaxValueBytes ?? 0);
         WarnIfTooSmall();
-        CollectIfDue(storeBytes);
+        CollectIfDue(storeBytes, comingBytes: 0);
         _liveHeapBytes = Math.Min(_liveHeapBytes, GC.GetTotalMemory(forceFullCollection: false));
         if (IsLow(_budget, _replica.View?.Limits, storeBytes, _liveHeapBytes, _isLow) != _isLow)
         {
@@ -167,7 +193,8 @@ internal sealed class MemoryMonitor : IDisposable
     /// Forces a garbage collection when needed. The store's memory is unmanaged, so the garbage collector
     /// underestimates memory use and would collect too late.
     /// </summary>
-    private void CollectIfDue(long storeBytes)
+    /// <param name="comingBytes">What is about to be allocated.</param>
+    private void CollectIfDue(long storeBytes, long comingBytes)
     {
         // Asking the OS for the working set is slow, so skip the check while most of the memory budget is free.
         long smallUseBytes = _budget.TotalBytes / 16;
@@ -176,8 +203,10 @@ internal sealed class MemoryMonitor : IDisposable
             return;
         }
 
+        using Lock.Scope scope = _gate.EnterScope();
         long residentBytes = Environment.WorkingSet;
         _residentOutsideStoreBytes = Math.Min(_residentOutsideStoreBytes, residentBytes - storeBytes);
+        residentBytes += comingBytes;
 
         // Collect if the process is near its budget, and the memory outside the store has grown since the last
         // collection. While memory is low, also collect without growth, to notice a recovery.
@@ -192,7 +221,7 @@ internal sealed class MemoryMonitor : IDisposable
         }
         else if (
             (hasGrown || (_isLow && Environment.TickCount64 >= _nextCollectionMs + LowMemoryWaitMs))
-            && Environment.TickCount64 >= _nextCollectionMs
+            && (Environment.TickCount64 >= _nextCollectionMs || residentBytes > _budget.TotalBytes)
         )
         {
             Stopwatch pause = Stopwatch.StartNew();

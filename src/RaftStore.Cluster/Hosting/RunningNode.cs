@@ -189,7 +189,7 @@ internal sealed class RunningNode : IDisposable
 
             // Connect to the peers only now that the event loop runs.
             PeerCallbacks callbacks = new(
-                faults?.WrapReceiver(replica.Receive) ?? replica.Receive,
+                faults?.WrapReceiver(running.Receive) ?? running.Receive,
                 replica.PeerConnected,
                 replica.PeerLost,
                 onRemoved
@@ -303,6 +303,12 @@ internal sealed class RunningNode : IDisposable
             MemoryQuotaBytes = budget.Shares.Quota,
             MaxStoreBytes = budget.Shares.MaxStore,
         };
+    }
+
+    private string? Receive(NodeId from, PeerChannel channel, ReadOnlyMemory<byte> frame)
+    {
+        _memory.MakeRoomFor(frame.Length);
+        return Started.Replica.Receive(from, channel, frame);
     }
 
     private static void LogRecovery(ILogger log, NodeIdentity identity, RecoveredNode recovered, long elapsedMs)

@@ -6,6 +6,11 @@ internal sealed class MemoryBudget
     /// <summary>A message up to this size needs no permit, so that short requests take no lock.</summary>
     public const int FreeBytes = 4 << 10;
 
+    /// <summary>
+    /// How often a write is in memory at once: as it was received, as operations, as a command, and as a log entry.
+    /// </summary>
+    public const int WriteCopies = 4;
+
     /// <summary>The shares follow the store's size in steps of this fraction of the total.</summary>
     private const int StoreSteps = 128;
 
@@ -42,6 +47,12 @@ internal sealed class MemoryBudget
 
     /// <summary>The pool for requests and responses, from their first byte to their last.</summary>
     public MemoryPool Transfers { get; }
+
+    /// <summary>
+    /// Call this with the length of a long message from a client or a peer, before it is copied. It may collect
+    /// garbage. Null until the node runs.
+    /// </summary>
+    public Action<long>? MakeRoomFor { get; set; }
 
     /// <summary>
     /// Adjusts what clients may borrow to the store's size. If they hold more, connections are closed. Call this from

@@ -5,8 +5,8 @@ namespace RaftStore.Kv.Commands;
 /// </summary>
 public sealed class KvOperations
 {
-    private readonly List<ReadOnlyMemory<byte>> _commands = [];
-    private List<KvTransaction>? _nested;
+    // A nested transaction is encoded only as a part of the outermost one, or each level would keep a copy.
+    private readonly List<(ReadOnlyMemory<byte> Command, KvTransaction? Nested)> _commands = [];
 
     /// <summary>The number of operations in this branch.</summary>
     public int Count => _commands.Count;
@@ -32,7 +32,7 @@ public sealed class KvOperations
 
     /// <summary>The ranges that nested transactions compare.</summary>
     internal IEnumerable<KvRange> ComparedRanges =>
-        _nested?.SelectMany(transaction => transaction.ComparedRanges) ?? [];
+        _commands.SelectMany(operation => operation.Nested?.ComparedRanges ?? []);
 
     /// <summary>The number of bytes that <see cref="Write"/> writes.</summary>
     internal int EncodedBytes { get; private set; }
@@ -69,41 +69,51 @@ public sealed class KvOperations
         }
     }
 
-    /// <summary>Adds a nested transaction.</summary>
+    /// <summary>Adds a nested transaction, which must not change afterwards.</summary>
     public void Transact(KvTransaction transaction)
     {
         OnlyReads &= transaction.OnlyReads;
-        _nested ??= [];
-        _nested.Add(transaction);
         Parts += transaction.Parts;
         Ranges += transaction.Ranges;
-        Add(transaction);
+        if (TryCount(transaction))
+        {
+            _commands.Add((default, transaction));
+            EncodedBytes += sizeof(int) + transaction.EncodedBytes;
+        }
     }
 
     /// <inheritdoc cref="KvTransaction.LeasedKeys"/>
     internal List<(ReadOnlyMemory<byte> Key, long Lease)> FindLeasedKeys()
     {
         List<(ReadOnlyMemory<byte>, long)> found = [];
-        foreach (ReadOnlyMemory<byte> command in _commands)
+        foreach ((ReadOnlyMemory<byte> command, KvTransaction? nested) in _commands)
         {
-            if (CommandLayout.TryRead(command.Span, out PutCommand put) && put.Lease.Kind == LeaseBindingKind.Existing)
+            if (nested is not null)
+            {
+                found.AddRange(nested.LeasedKeys);
+            }
+            else if (
+                CommandLayout.TryRead(command.Span, out PutCommand put)
+                && put.Lease.Kind == LeaseBindingKind.Existing
+            )
             {
                 found.Add((PutCommand.KeyOf(command), put.Lease.Number));
             }
         }
 
-        _nested?.ForEach(transaction => found.AddRange(transaction.LeasedKeys));
         return found;
     }
 
     /// <summary>Encodes the operations at the start of a span.</summary>
     internal void Write(Span<byte> target)
     {
-        foreach (ReadOnlyMemory<byte> command in _commands)
+        foreach ((ReadOnlyMemory<byte> command, KvTransaction? nested) in _commands)
         {
-            BinaryPrimitives.WriteInt32LittleEndian(target, command.Length);
+            int length = nested?.EncodedBytes ?? command.Length;
+            BinaryPrimitives.WriteInt32LittleEndian(target, length);
             command.Span.CopyTo(target[sizeof(int)..]);
-            target = target[(sizeof(int) + command.Length)..];
+            nested?.Write(target[sizeof(int)..]);
+            target = target[(sizeof(int) + length)..];
         }
     }
 
@@ -111,10 +121,13 @@ public sealed class KvOperations
         where TCommand : IKvCommand, allows ref struct
     {
         OnlyReads = false;
-        Add(command);
+        if (TryCount(command))
+        {
+            AddEncoded(command.Encode());
+        }
     }
 
-    private void Add<TCommand>(TCommand command)
+    private bool TryCount<TCommand>(TCommand command)
         where TCommand : IKvCommand, allows ref struct
     {
         ValueBytes = Math.Max(ValueBytes, command.ValueBytes);
@@ -123,16 +136,16 @@ public sealed class KvOperations
         if (!command.HasValidKeys || command.ValueBytes > HardLimits.MaxValueBytes)
         {
             HasValidKeys &= command.HasValidKeys;
-            return;
+            return false;
         }
 
         Parts++;
-        AddEncoded(command.Encode());
+        return true;
     }
 
     private void AddEncoded(ReadOnlyMemory<byte> command)
     {
-        _commands.Add(command);
+        _commands.Add((command, null));
         EncodedBytes += sizeof(int) + command.Length;
     }
 }

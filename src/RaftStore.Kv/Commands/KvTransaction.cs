@@ -77,6 +77,10 @@ public sealed class KvTransaction(IReadOnlyList<KvCompare> compares, KvOperation
     public IEnumerable<(ReadOnlyMemory<byte> Key, long Lease)> LeasedKeys =>
         success.FindLeasedKeys().Concat(failure.FindLeasedKeys());
 
+    internal int EncodedBytes => OperationsAt + success.EncodedBytes + failure.EncodedBytes;
+
+    private int OperationsAt => HeaderBytes + compares.Sum(compare => compare.EncodedBytes);
+
     /// <summary>
     /// Checks that the transaction is plain: it has at most <see cref="HardLimits.MaxPlainOperations"/> parts, and
     /// changes no key twice. The HTTP API accepts only plain transactions.
@@ -91,18 +95,15 @@ public sealed class KvTransaction(IReadOnlyList<KvCompare> compares, KvOperation
     /// <summary>Encodes the transaction for the log. Operations that are added afterwards are ignored.</summary>
     public ReadOnlyMemory<byte> Encode() => _encoded ??= EncodeNow();
 
-    private byte[] EncodeNow()
+    /// <summary>Encodes the transaction into the first <see cref="EncodedBytes"/> of a buffer.</summary>
+    internal void Write(Span<byte> command)
     {
-        int operationsAt = HeaderBytes + compares.Sum(compare => compare.EncodedBytes);
-        byte[] command = GC.AllocateUninitializedArray<byte>(
-            operationsAt + success.EncodedBytes + failure.EncodedBytes
-        );
-        command.AsSpan(0, operationsAt).Clear();
+        command[..OperationsAt].Clear();
         CommandLayout.WriteStart(command, Kind);
-        BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(4), compares.Count);
-        BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(8), success.Count);
-        BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(12), failure.Count);
-        Span<byte> rest = command.AsSpan(HeaderBytes);
+        BinaryPrimitives.WriteInt32LittleEndian(command[4..], compares.Count);
+        BinaryPrimitives.WriteInt32LittleEndian(command[8..], success.Count);
+        BinaryPrimitives.WriteInt32LittleEndian(command[12..], failure.Count);
+        Span<byte> rest = command[HeaderBytes..];
         foreach (KvCompare compare in compares)
         {
             compare.Write(rest);
@@ -111,6 +112,12 @@ public sealed class KvTransaction(IReadOnlyList<KvCompare> compares, KvOperation
 
         success.Write(rest);
         failure.Write(rest[success.EncodedBytes..]);
+    }
+
+    private byte[] EncodeNow()
+    {
+        byte[] command = GC.AllocateUninitializedArray<byte>(EncodedBytes);
+        Write(command);
         return command;
     }
 }

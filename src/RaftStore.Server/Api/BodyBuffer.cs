@@ -3,6 +3,11 @@ namespace RaftStore.Server.Api;
 /// <summary>Buffers a request body. Not thread-safe.</summary>
 internal sealed class BodyBuffer : IDisposable
 {
+    /// <summary>
+    /// The shared pool keeps a buffer of each size for each thread, outside the memory budget. So it gets no long ones.
+    /// </summary>
+    private const int MaxPooledBytes = 256 << 10;
+
     private byte[] _buffer = [];
 
     /// <summary>The number of body bytes buffered so far.</summary>
@@ -17,7 +22,10 @@ internal sealed class BodyBuffer : IDisposable
     {
         if (_buffer.Length < capacityBytes)
         {
-            byte[] larger = ArrayPool<byte>.Shared.Rent(capacityBytes);
+            byte[] larger =
+                capacityBytes > MaxPooledBytes
+                    ? GC.AllocateUninitializedArray<byte>(capacityBytes)
+                    : ArrayPool<byte>.Shared.Rent(capacityBytes);
             Bytes.CopyTo(larger);
             Dispose();
             _buffer = larger;
@@ -30,10 +38,11 @@ internal sealed class BodyBuffer : IDisposable
     /// <summary>Frees the memory. May be called more than once.</summary>
     public void Dispose()
     {
-        if (_buffer.Length > 0)
+        if (_buffer.Length is > 0 and <= MaxPooledBytes)
         {
             ArrayPool<byte>.Shared.Return(_buffer);
-            _buffer = [];
         }
+
+        _buffer = [];
     }
 }

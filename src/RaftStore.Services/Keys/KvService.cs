@@ -42,7 +42,19 @@ internal sealed class KvService(
     public long TotalCost => Volatile.Read(ref _totalCost);
 
     /// <summary>The longest value that the cluster accepts, as far as this node knows.</summary>
-    public int MaxValueBytes => View?.Limits.MaxValueBytes ?? HardLimits.MaxValueBytes;
+    public int MaxValueBytes => Math.Min(View?.Limits.MaxValueBytes ?? int.MaxValue, MaxValueBytesInMemory);
+
+    /// <summary>
+    /// The longest value whose copies fit beside a full store on the smallest voter, whatever the settings allow: a
+    /// sixth of that voter's quota, which makes 16 MiB for a budget of 256 MiB.
+    /// </summary>
+    private int MaxValueBytesInMemory =>
+        (int)
+            Math.Clamp(
+                (View?.Limits.MemoryQuotaBytes ?? KvLimits.None) / 6,
+                TransactionBytes,
+                HardLimits.MaxValueBytes
+            );
 
     private Replica Replica => host.StartedReplica;
 
@@ -377,7 +389,7 @@ internal sealed class KvService(
         }
 
         // The state machine checks the cluster's lower limit, because this node's copy of it may be stale.
-        return command.ValueBytes <= HardLimits.MaxValueBytes ? null : ValueTooLong();
+        return command.ValueBytes <= MaxValueBytesInMemory ? null : ValueTooLong();
     }
 
     /// <summary>
@@ -665,7 +677,9 @@ internal sealed class KvService(
     private Problem ValueTooLong() =>
         new(
             ProblemType.ValueTooLarge,
-            $"The value is longer than {MaxValueBytes} bytes (the cluster's setting valueBytesMax)."
+            MaxValueBytes < View?.Limits.MaxValueBytes
+                ? $"The value is longer than {MaxValueBytes} bytes, which is what the smallest voter's memory allows (--max-memory)."
+                : $"The value is longer than {MaxValueBytes} bytes (the cluster's setting valueBytesMax)."
         );
 
     /// <summary>

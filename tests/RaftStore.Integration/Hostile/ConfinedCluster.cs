@@ -89,6 +89,8 @@ internal sealed class ConfinedCluster : ILauncher, IDisposable
         );
     }
 
+    public AccountClient ConnectAsRoot() => Connect(0, _rootToken);
+
     public async Task<string> AddUserAsync(string name, string prefix)
     {
         using AccountClient root = Connect(0, _rootToken);

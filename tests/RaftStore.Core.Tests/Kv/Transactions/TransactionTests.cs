@@ -9,6 +9,29 @@ public sealed class TransactionTests
 {
     private readonly KvStore _store = new();
 
+    [Fact]
+    public void Encode_LongValueNestedDeeply_CopiesItOnce()
+    {
+        byte[] value = new byte[1 << 20];
+        KvOperations operations = new();
+        operations.Put(new PutCommand("k"u8, value));
+        long before = GC.GetAllocatedBytesForCurrentThread();
+
+        KvTransaction transaction = new([], operations, new KvOperations());
+        for (int depth = 0; depth < 100; depth++)
+        {
+            operations = new KvOperations();
+            operations.Transact(transaction);
+            transaction = new KvTransaction([], operations, new KvOperations());
+        }
+
+        ReadOnlyMemory<byte> command = transaction.Encode();
+
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, value.Length, 2 * value.Length);
+        Assert.Equal(KvStatus.Done, _store.ApplyNext(command.ToArray()).Status);
+        Assert.Equal(value.Length, Assert.Single(_store.Current.ItemsAt(2)).Value.Length);
+    }
+
     // The leaves of all keys are looked up first. Earlier operations then split them, and reclaiming merges them.
     [Fact]
     public void Operations_ManyThatRepeatTheirKeys_AreAppliedInOrder()

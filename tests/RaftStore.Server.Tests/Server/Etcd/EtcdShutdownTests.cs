@@ -113,7 +113,7 @@ public sealed class EtcdShutdownTests : IAsyncLifetime
         ArrayBufferWriter<byte> message = new();
         EtcdModel.Instance.Serialize(message, request);
         using HttpRequestMessage call = GrpcRequest(
-            method,
+            method.FullName,
             [0, 0, 0, 0, (byte)message.WrittenCount, .. message.WrittenSpan]
         );
         using HttpClient client = new();
@@ -128,8 +128,8 @@ public sealed class EtcdShutdownTests : IAsyncLifetime
         Assert.Equal([$"{(int)StatusCode.Unavailable}"], response.TrailingHeaders.GetValues("grpc-status"));
     }
 
-    private HttpRequestMessage GrpcRequest(IMethod method, byte[] body) =>
-        new(HttpMethod.Post, new Uri(_server.BaseAddress, method.FullName))
+    private HttpRequestMessage GrpcRequest(string method, byte[] body) =>
+        new(HttpMethod.Post, new Uri(_server.BaseAddress, method))
         {
             Content = new ByteArrayContent(body)
             {

@@ -101,6 +101,10 @@ public sealed class RequestCostTests : IAsyncLifetime
         for (int i = 0; i < 40; i++)
         {
             counts.Read(new Kv.RangeQuery(KvRange.From(default)) { CountOnly = true });
+        }
+
+        for (int i = 0; i < 40; i++)
+        {
             nested.Transact(new KvTransaction([], counts, new()));
         }
 

@@ -1,12 +1,15 @@
 using System.Net;
+using System.Text;
 using Grpc.Core;
 using RaftStore.Cluster.Overload;
 using RaftStore.Etcd;
 using RaftStore.Kv;
+using RaftStore.Kv.Commands;
 using RaftStore.Node.Watches;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
+using RaftStore.Services.Keys;
 using RaftStore.Services.Status;
 using RaftStore.Services.Watches;
 using static RaftStore.TestKit.EtcdCaller;
@@ -45,7 +48,7 @@ public sealed class WatchMemoryTests : IAsyncLifetime
     public async Task Read_WithoutMemory_TakesOnlySmallChangesAndTheRestLater()
     {
         (WatchStream large, WatchStream small) = (await WatchAsync(Only("large")), await WatchAsync(Only("small")));
-        Action restore = LeaveRoomOnlyForThePut();
+        Action restore = Budget.Transfers.Exhaust();
         await PutLargeAndSmallAsync();
 
         Assert.Single(await ReadAsync(small));
@@ -65,7 +68,7 @@ public sealed class WatchMemoryTests : IAsyncLifetime
         await CreateAsync(stream, "small");
         long bytes = WatchBytes;
         await CreateAsync(stream, "large");
-        Action restore = LeaveRoomOnlyForThePut();
+        Action restore = Budget.Transfers.Exhaust();
         await PutLargeAndSmallAsync();
         Assert.Equal(1, (await stream.NextAsync()).WatchId);
 
@@ -258,22 +261,13 @@ public sealed class WatchMemoryTests : IAsyncLifetime
     private async Task<string> DoctorAsync() =>
         (await InProcessKvctl.RunAsync(["doctor", "--endpoints", _server.BaseAddress.ToString()])).Item2;
 
-    /// <summary>A change takes twice its value, so it does not fit.</summary>
-    /// <returns>An action that restores the pool.</returns>
-    private Action LeaveRoomOnlyForThePut()
-    {
-        Action restore = Budget.Transfers.Exhaust();
-        Budget.Transfers.Resize(LongValue.Length * 7 / 4, limitBytes: long.MaxValue, Budget.Transfers.MaxPermitBytes);
-        return restore;
-    }
-
     private async Task PutLargeAndSmallAsync()
     {
-        // Over HTTP/2, the bytes that arrive before the handler has started would take room too.
-        (await _server.Client.PutAsync("/v1/kv/large", new StringContent(LongValue))).EnsureSuccessStatusCode();
-
-        // A request releases its memory only after its response, and the pool has no room for two.
-        await Eventually.HoldsAsync("the put has ended", () => Budget.Transfers.UsedBytes == 0);
+        // A request would need memory too.
+        ServiceCallContext call = new(Caller.Cluster, RequiredPermission.Keys);
+        byte[] value = Encoding.UTF8.GetBytes(LongValue);
+        ChangeOutcome put = await _server.Service<KvService>().WriteAsync(call, new PutCommand("large"u8, value));
+        Assert.Null(put.Problem);
         await _etcd.PutAsync("small", "v");
     }
 
