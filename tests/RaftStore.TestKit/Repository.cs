@@ -17,6 +17,7 @@ public static class Repository
         "TestResults",
         "BenchmarkDotNet.Artifacts",
         "dist",
+        "node_modules",
     ];
 
     /// <summary>The directory that holds the solution.</summary>

@@ -125,6 +125,7 @@ internal static class Endpoints
         Http("POST", "/v1/cluster/transfer", """{"to":"n$n"}"""),
         Http("POST", "/v1/cluster/finalize", "{}"),
         Http("POST", "/v1/auth/enable"),
+        Http("POST", "/v1/auth/logout"),
         Http("GET HEAD PUT DELETE", "/v1/auth/users/other", """{"roles":[]}"""),
         Http("GET HEAD PUT DELETE", "/v1/auth/roles/other", """{"permissions":[]}"""),
         Http("POST", "/v1/auth/tokens", """{"name":"other","roles":["user"],"ttl":"1m"}"""),

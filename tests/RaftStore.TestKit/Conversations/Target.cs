@@ -59,7 +59,9 @@ internal sealed class Target(LoopbackCluster cluster)
             return new Request(plan, _tokens[Credentials.User]);
         }
 
-        return new Request(plan, _tokens.GetValueOrDefault(plan.Credentials));
+        // A logout would end the login that all other conversations share.
+        bool logsOut = plan.Endpoint.Target.EndsWith("logout", StringComparison.Ordinal);
+        return new Request(plan, logsOut ? null : _tokens.GetValueOrDefault(plan.Credentials));
     }
 
     public async Task<string?> ReadMetricsAsync(TestNode node) =>

@@ -66,6 +66,7 @@ internal static class FloodRequests
         "/v1/auth/enable",
         "/v1/auth/disable",
         "/v1/auth/login",
+        "/v1/auth/logout",
         "/v1/auth/users",
         "/v1/auth/users/{name}",
         "/v1/auth/roles",
