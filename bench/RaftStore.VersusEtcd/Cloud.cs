@@ -62,7 +62,7 @@ internal static class Cloud
         using TcpListener listener = new(IPAddress.Loopback, 0);
         listener.Start();
         int port = ((IPEndPoint)listener.LocalEndpoint).Port;
-        using TcpRelay? relay = delay is null ? null : new(0, port, new RelayLink { Delay = delay.Value });
+        using TcpRelay? relay = delay is null ? null : new(0, port, new DelayedLink(delay.Value));
         using Socket near = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
         near.Connect(IPAddress.Loopback, relay?.Address.Port ?? port);
         using Socket far = listener.AcceptSocket();

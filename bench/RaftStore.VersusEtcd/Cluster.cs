@@ -86,7 +86,7 @@ internal sealed class Cluster(Store store, string directory) : IDisposable
                     .Select(node => new TcpRelay(
                         store.RelayPort(node),
                         store.PeerPort(node),
-                        new RelayLink { Delay = Cloud.LinkDelay }
+                        new DelayedLink(Cloud.LinkDelay)
                     ))
             );
         }

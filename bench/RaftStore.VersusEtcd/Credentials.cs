@@ -1,4 +1,6 @@
 using System.Net.Security;
+using System.Security.Cryptography.X509Certificates;
+using RaftStore.Contracts.Tls;
 using RaftStore.Testing;
 
 namespace RaftStore.VersusEtcd;
@@ -17,22 +19,25 @@ internal sealed class Credentials
 
     private readonly string _ca;
     private readonly (string Certificate, string Key) _node;
-    private readonly SslClientAuthenticationOptions _client;
+    private readonly SslStreamCertificateContext _client;
+    private readonly X509ChainPolicy _trust;
 
     private Credentials()
     {
         using RaftStoreTestCertificates ca = new();
         _ca = File.ReadAllText(ca.CaFile);
         _node = ca.Issue(User);
-        _client = ca.ClientOptions(User);
+        (string certificate, string key) = ca.Issue(User);
+        _client = SslStreamCertificateContext.Create(PemCertificate.Load(certificate, key), null, offline: true);
+        _trust = ca.Policy;
     }
 
     /// <summary>Every connection makes a full handshake, as that of a new process does.</summary>
     public static SslClientAuthenticationOptions ClientOptions() =>
         new()
         {
-            ClientCertificateContext = Issued._client.ClientCertificateContext,
-            CertificateChainPolicy = Issued._client.CertificateChainPolicy!.Clone(),
+            ClientCertificateContext = Issued._client,
+            CertificateChainPolicy = Issued._trust.Clone(),
             AllowTlsResume = false,
         };
 

@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using Grpc.Core;
 using RaftStore.Etcd;
-using RaftStore.Testing.Network;
 
 namespace RaftStore.VersusEtcd;
 

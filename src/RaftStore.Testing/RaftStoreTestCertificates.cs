@@ -1,9 +1,6 @@
 using System.Net;
-using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using RaftStore.Cluster.Settings;
-using RaftStore.Contracts.Tls;
 
 namespace RaftStore.Testing;
 
@@ -13,7 +10,7 @@ namespace RaftStore.Testing;
 /// </summary>
 public sealed class RaftStoreTestCertificates : IDisposable
 {
-    private const int ValidDays = 365;
+    internal const int ValidDays = 365;
     private const int CaValidDays = 10 * ValidDays;
 
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("raftstore-tls-");
@@ -80,55 +77,6 @@ public sealed class RaftStoreTestCertificates : IDisposable
 
     void IDisposable.Dispose() => Dispose();
 
-    /// <summary>Issues a certificate for one host, or replaces the one in the same files.</summary>
-    /// <param name="file">The name of the files, without an extension.</param>
-    /// <param name="host">A DNS name or an IP address, which is also the common name.</param>
-    /// <param name="isExpired">Whether it was valid until yesterday.</param>
-    /// <param name="extensions">What it says besides its host.</param>
-    internal TlsPaths IssueFiles(string file, string host, bool isExpired = false, X509Extension[]? extensions = null)
-    {
-        (string certificate, string key) = Sign(
-            host,
-            InDays(-ValidDays),
-            InDays(isExpired ? -1 : ValidDays),
-            [HostNames(host), .. extensions ?? []]
-        );
-        TlsPaths paths = new(
-            Path.Combine(_directory.FullName, file + ".crt"),
-            Path.Combine(_directory.FullName, file + ".key"),
-            CaFile
-        );
-        File.WriteAllText(paths.Key, key);
-        File.WriteAllText(paths.Certificate, certificate);
-        return paths;
-    }
-
-    /// <summary>Issues a certificate with any subject, which may be empty.</summary>
-    /// <returns>The certificate with its private key.</returns>
-    internal X509Certificate2 IssueWithSubject(string subject, params string[] hosts)
-    {
-        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-        CertificateRequest request = new(subject, key, HashAlgorithmName.SHA256);
-        request.CertificateExtensions.Add(HostNames(hosts));
-        using X509Certificate2 certificate = Sign(request, InDays(-1), InDays(ValidDays));
-        return certificate.CopyWithPrivateKey(key);
-    }
-
-    /// <summary>The TLS options of a client that trusts this CA, and presents a new certificate of a user.</summary>
-    internal SslClientAuthenticationOptions ClientOptions(string user)
-    {
-        (string certificate, string key) = Issue(user);
-        return new SslClientAuthenticationOptions
-        {
-            ClientCertificateContext = SslStreamCertificateContext.Create(
-                PemCertificate.Load(certificate, key),
-                null,
-                offline: true
-            ),
-            CertificateChainPolicy = Policy,
-        };
-    }
-
     /// <summary>Deletes the files.</summary>
     internal void Dispose()
     {
@@ -138,12 +86,12 @@ public sealed class RaftStoreTestCertificates : IDisposable
         }
     }
 
-    private static DateTimeOffset InDays(int days) => DateTimeOffset.UtcNow.AddDays(days);
+    internal static DateTimeOffset InDays(int days) => DateTimeOffset.UtcNow.AddDays(days);
 
     private static void WritePem(string path, (string Certificate, string Key) pair) =>
         File.WriteAllText(path, pair.Certificate + pair.Key);
 
-    private static X509Extension HostNames(params string[] hosts)
+    internal static X509Extension HostNames(params string[] hosts)
     {
         SubjectAlternativeNameBuilder names = new();
         foreach (string host in hosts)
@@ -184,7 +132,7 @@ public sealed class RaftStoreTestCertificates : IDisposable
         WritePem(ClientFile, Issue("test-client"));
     }
 
-    private (string Certificate, string Key) Sign(
+    internal (string Certificate, string Key) Sign(
         string name,
         DateTimeOffset notBefore,
         DateTimeOffset notAfter,
@@ -199,7 +147,7 @@ public sealed class RaftStoreTestCertificates : IDisposable
     }
 
     // Unlike the other overload of Create, this one allows a certificate to outlive its CA, as openssl does.
-    private X509Certificate2 Sign(CertificateRequest request, DateTimeOffset notBefore, DateTimeOffset notAfter)
+    internal X509Certificate2 Sign(CertificateRequest request, DateTimeOffset notBefore, DateTimeOffset notAfter)
     {
         using ECDsa key = _authority.GetECDsaPrivateKey()!;
         return request.Create(

@@ -5,24 +5,25 @@ using System.Net.Sockets;
 namespace RaftStore.Testing.Network;
 
 /// <summary>
-/// Forwards TCP connections on loopback over a <see cref="RelayLink"/>. Like nginx, it accepts a connection first, and
-/// closes it if the target refuses. It also accepts while the link is cut.
+/// Forwards TCP connections on loopback over an <see cref="IRelayLink"/>. Like nginx, it accepts a connection first,
+/// and closes it if the target refuses. It also accepts while the link is cut.
 /// </summary>
 internal sealed class TcpRelay : IDisposable
 {
     private readonly CancellationTokenSource _disposed = new();
-    private readonly ConcurrentDictionary<Socket, Socket> _serversByClient = [];
     private readonly Socket _listener = NewSocket();
 
     /// <param name="port">The port to listen on; 0 picks a free one.</param>
     /// <param name="targetPort">Where each connection goes.</param>
     /// <param name="link">What happens to the data on the way.</param>
-    public TcpRelay(int port, int targetPort, RelayLink link)
+    /// <param name="receiveBufferBytes">
+    /// The size of the kernel's buffer; null for the default. A large one hides from the sender how slow a link is.
+    /// </param>
+    public TcpRelay(int port, int targetPort, IRelayLink link, int? receiveBufferBytes = null)
     {
-        if (link.BytesPerSecond > 0)
+        if (receiveBufferBytes is { } bytes)
         {
-            // A large kernel buffer would hide from the sender how slow the link is.
-            _listener.ReceiveBufferSize = RelayLink.ChunkBytes;
+            _listener.ReceiveBufferSize = bytes;
         }
 
         _listener.Bind(new IPEndPoint(IPAddress.Loopback, port));
@@ -33,6 +34,9 @@ internal sealed class TcpRelay : IDisposable
 
     public IPEndPoint Address { get; }
 
+    /// <summary>The two sockets of each open connection.</summary>
+    public ConcurrentDictionary<Socket, Socket> ServersByClient { get; } = [];
+
     /// <summary>
     /// Connects to <paramref name="target"/> over a link. This method throws if the target refuses the connection. A
     /// relay that listens on a port could not pass on the refusal, because it accepts the client first.
@@ -40,7 +44,7 @@ internal sealed class TcpRelay : IDisposable
     /// <param name="closed">Closes the connection.</param>
     public static async Task<Stream> ConnectAsync(
         EndPoint target,
-        RelayLink link,
+        IRelayLink link,
         CancellationToken closed,
         CancellationToken cancellationToken
     )
@@ -76,19 +80,6 @@ internal sealed class TcpRelay : IDisposable
     /// <summary>Refuses new connections from now on. The others stay open.</summary>
     public void StopListening() => _listener.Dispose();
 
-    /// <summary>Resets one connection in both directions, if there is one.</summary>
-    public void ResetAny(Random random)
-    {
-        KeyValuePair<Socket, Socket>[] connections = _serversByClient.ToArray();
-        if (connections.Length > 0)
-        {
-            Reset(connections[random.Next(connections.Length)]);
-        }
-    }
-
-    /// <summary>Resets all connections in both directions.</summary>
-    public void ResetAll() => Array.ForEach(_serversByClient.ToArray(), Reset);
-
     /// <summary>Closes all connections at once. New ones are refused.</summary>
     public void Dispose()
     {
@@ -99,12 +90,6 @@ internal sealed class TcpRelay : IDisposable
     private static Socket NewSocket() =>
         new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
 
-    private static void Reset(KeyValuePair<Socket, Socket> connection)
-    {
-        connection.Key.Close(timeout: 0);
-        connection.Value.Close(timeout: 0);
-    }
-
     /// <summary>Copies both ways until either side closes, and then closes both sockets.</summary>
     /// <param name="target">The address that the <paramref name="server"/> socket connects to; null if the socket is
     /// already connected.</param>
@@ -112,7 +97,7 @@ internal sealed class TcpRelay : IDisposable
         Socket client,
         Socket server,
         EndPoint? target,
-        RelayLink link,
+        IRelayLink link,
         CancellationToken closed
     )
     {
@@ -140,7 +125,7 @@ internal sealed class TcpRelay : IDisposable
         }
     }
 
-    private async Task AcceptAsync(IPEndPoint target, RelayLink link)
+    private async Task AcceptAsync(IPEndPoint target, IRelayLink link)
     {
         while (!_listener.SafeHandle.IsClosed)
         {
@@ -157,11 +142,11 @@ internal sealed class TcpRelay : IDisposable
         }
     }
 
-    private async Task ServeAsync(Socket client, IPEndPoint target, RelayLink link)
+    private async Task ServeAsync(Socket client, IPEndPoint target, IRelayLink link)
     {
         Socket server = NewSocket();
-        _serversByClient[client] = server;
+        ServersByClient[client] = server;
         await ForwardAsync(client, server, target, link, _disposed.Token).ConfigureAwait(false);
-        _serversByClient.TryRemove(client, out _);
+        ServersByClient.TryRemove(client, out _);
     }
 }

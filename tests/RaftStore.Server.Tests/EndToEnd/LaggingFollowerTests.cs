@@ -59,8 +59,8 @@ public sealed class LaggingFollowerTests
         // After an election or a reconnect, resending is right. A busy machine must not cause either.
         using var cluster = new LoopbackCluster(Launchers.Any, 3, LoopbackCluster.LongTimeouts);
         TestNode follower = cluster.Nodes[2];
-        RelayLink link = new() { BytesPerSecond = 1_250_000 };
-        using TcpRelay relay = new(Ports.Next(), follower.PeerPort, link);
+        PacedLink link = new(bytesPerSecond: 1_250_000);
+        using TcpRelay relay = new(Ports.Next(), follower.PeerPort, link, receiveBufferBytes: PacedLink.ChunkBytes);
         follower.PeerAdvertise = relay.Address.ToString();
         foreach (TestNode node in cluster.Nodes)
         {

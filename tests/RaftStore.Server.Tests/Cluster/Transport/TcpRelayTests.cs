@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
 using RaftStore.Testing.Network;
+using RaftStore.VersusEtcd;
 
 namespace RaftStore.Cluster.Tests.Transport;
 
@@ -19,7 +20,7 @@ public sealed class TcpRelayTests : IDisposable
     {
         Requires.Unix("its delays call the C library");
         _target.Start();
-        _relay = new(0, ((IPEndPoint)_target.LocalEndpoint).Port, new RelayLink { Delay = Delay });
+        _relay = new(0, ((IPEndPoint)_target.LocalEndpoint).Port, new DelayedLink(Delay));
         _caller.Connect(_relay.Address);
     }
 

@@ -1,12 +1,9 @@
 using System.Diagnostics;
 using System.Runtime.InteropServices;
 
-namespace RaftStore.Testing.Network;
+namespace RaftStore.VersusEtcd;
 
-/// <summary>
-/// .NET sleeps whole milliseconds, which is longer than a put takes. This needs libc, so no public method of the
-/// package uses it.
-/// </summary>
+/// <summary>.NET sleeps whole milliseconds, which is longer than a put takes. This needs libc.</summary>
 internal static class PreciseSleep
 {
     /// <summary>Blocks until <paramref name="time"/> has passed since the timestamp <paramref name="start"/>.</summary>
