@@ -22,9 +22,6 @@ public abstract record AuthRecord(string Name)
     /// <summary>The length of the record in bytes.</summary>
     public int EncodedBytes => ToRecord().Length;
 
-    /// <summary>True if both records have the same kind and name, so that one replaces the other.</summary>
-    public bool IsSameAs(AuthRecord other) => Id == other.Id;
-
     /// <summary>True if both records are stored as the same bytes.</summary>
     public bool HasSameContentAs(AuthRecord? other) =>
         other is not null && ToRecord().AsSpan().SequenceEqual(other.ToRecord());

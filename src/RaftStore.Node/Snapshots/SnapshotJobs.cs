@@ -76,7 +76,7 @@ internal sealed record SnapshotNoSpaceEvent(long NeededBytes);
 /// A received snapshot is complete, checked, and durable under its final name. The event loop must respond with
 /// <see cref="LoadSnapshotJob"/> or <see cref="SkipSnapshotLoadJob"/> before the worker reports another snapshot.
 /// </summary>
-internal sealed record SnapshotReceivedEvent(NodeId Sender, long Term, SnapshotMetadata Metadata);
+internal sealed record SnapshotReceivedEvent(SnapshotMetadata Metadata);
 
 /// <summary>Load the state from the newest snapshot.</summary>
 /// <param name="Dropped">The old state, which is freed before the snapshot is loaded; null if there is none.</param>
@@ -88,6 +88,6 @@ internal sealed record LoadSnapshotJob(SnapshotMetadata Metadata, KvStore? Dropp
 internal sealed record SkipSnapshotLoadJob;
 
 /// <summary>How much of a snapshot is loaded.</summary>
-internal sealed record LoadProgressEvent(EntryId LastIncluded, long DoneBytes);
+internal sealed record LoadProgressEvent(long DoneBytes);
 
 internal sealed record SnapshotLoadedEvent(SnapshotMetadata Metadata, KvStore Store);

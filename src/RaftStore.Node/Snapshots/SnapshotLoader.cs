@@ -77,7 +77,7 @@ internal sealed class SnapshotLoader(SnapshotStore store, int pieceBytes, InputQ
         if (_reader.DoneBytes - _reportedBytes >= ReportBytes)
         {
             _reportedBytes = _reader.DoneBytes;
-            inputs.AddEvent(new LoadProgressEvent(job.Metadata.LastIncluded, _reportedBytes));
+            inputs.AddEvent(new LoadProgressEvent(_reportedBytes));
         }
     }
 }

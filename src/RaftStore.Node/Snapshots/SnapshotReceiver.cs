@@ -104,7 +104,7 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
                 EndChecking();
                 store.CompleteReceived(whole.Snapshot);
                 _awaitsLoadDecision = true;
-                inputs.AddEvent(new SnapshotReceivedEvent(whole.From, whole.Term, whole.Snapshot));
+                inputs.AddEvent(new SnapshotReceivedEvent(whole.Snapshot));
             }
         }
         catch (Exception damage) when (damage is DataDirectoryException or FormatException)

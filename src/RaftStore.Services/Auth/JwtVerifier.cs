@@ -11,7 +11,7 @@ namespace RaftStore.Services.Auth;
 
 /// <summary>A JWT that has passed all checks.</summary>
 /// <param name="Caller">The user as which a bearer token acts; anonymous for an ID token.</param>
-internal sealed record VerifiedJwt(Jwt Token, AuthIssuer Issuer, Caller Caller);
+internal sealed record VerifiedJwt(Jwt Token, Caller Caller);
 
 /// <summary>Checks JSON Web Tokens against the cluster's issuers, by the leader's time (ADR 56). Thread-safe.</summary>
 internal sealed partial class JwtVerifier(
@@ -118,7 +118,7 @@ internal sealed partial class JwtVerifier(
         }
 
         return verdict.Failed is null
-            ? (new VerifiedJwt(token, verdict.Issuer!, verdict.Caller), null)
+            ? (new VerifiedJwt(token, verdict.Caller), null)
             : (null, Refuse(verdict, from));
     }
 
