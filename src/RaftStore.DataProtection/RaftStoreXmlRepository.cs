@@ -111,18 +111,12 @@ internal sealed class RaftStoreXmlRepository(IRaftStoreClient client, string pre
         ArgumentNullException.ThrowIfNull(chooseElements);
         DeletableKeyElement[] candidates = [.. List().Select(entry => new DeletableKeyElement(entry))];
         chooseElements(candidates);
-        IOrderedEnumerable<DeletableKeyElement> chosen = candidates
-            .Where(candidate => candidate.DeletionOrder is not null)
-            .OrderBy(candidate => candidate.DeletionOrder);
-        foreach (DeletableKeyElement element in chosen)
-        {
-            if (!TryDelete(element.Entry))
-            {
-                return false;
-            }
-        }
 
-        return true;
+        // Stops at the first element that cannot be deleted.
+        return candidates
+            .Where(candidate => candidate.DeletionOrder is not null)
+            .OrderBy(candidate => candidate.DeletionOrder)
+            .All(candidate => TryDelete(candidate.Entry));
     }
 
     /// <returns>False if the entry was changed meanwhile.</returns>

@@ -4,7 +4,7 @@ using RaftStore.Contracts;
 namespace RaftStore.Cluster.Settings;
 
 /// <summary>Parses and formats sizes.</summary>
-internal static class ByteSizes
+public static class ByteSizes
 {
     private static readonly string[] SizeUnits = ["B", "KiB", "MiB", "GiB", "TiB"];
 

@@ -245,9 +245,7 @@ public sealed class PosixFileSystem : IFileSystem
     {
         try
         {
-            List<string> names = [.. entries(directory).Select(entry => Path.GetFileName(entry))];
-            names.Sort(StringComparer.Ordinal);
-            return names;
+            return [.. entries(directory).Select(entry => Path.GetFileName(entry)).Order(StringComparer.Ordinal)];
         }
         catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
         {

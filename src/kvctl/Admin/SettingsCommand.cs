@@ -1,4 +1,5 @@
 using RaftStore.Client;
+using RaftStore.Cluster.Settings;
 using RaftStore.Contracts;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
@@ -8,14 +9,6 @@ namespace RaftStore.Kvctl.Admin;
 /// <summary><c>kvctl settings</c>: shows the cluster's settings; <c>settings set</c> changes some of them.</summary>
 internal static class SettingsCommand
 {
-    private static readonly (string Suffix, int Shift)[] SizeUnits =
-    [
-        ("KiB", 10),
-        ("MiB", 20),
-        ("GiB", 30),
-        ("TiB", 40),
-    ];
-
     public static Command Create()
     {
         var command = new Command(
@@ -131,19 +124,7 @@ internal static class SettingsCommand
             );
         }
 
-        foreach ((string suffix, int shift) in SizeUnits)
-        {
-            if (
-                value.EndsWith(suffix)
-                && Digits.TryParse(value.AsSpan(0, value.Length - suffix.Length), out long number)
-                && number <= long.MaxValue >> shift
-            )
-            {
-                return (number << shift).ToString();
-            }
-        }
-
-        return value;
+        return unit.EndsWith("iB") && ByteSizes.TryParseSize(value, out long bytes) ? bytes.ToString() : value;
     }
 
     private static void Print(Session session, ClusterSettings settings)

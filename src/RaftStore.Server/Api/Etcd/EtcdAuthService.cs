@@ -1,5 +1,6 @@
 using RaftStore.Backup.EtcdFiles;
 using RaftStore.Etcd;
+using RaftStore.Kv;
 using RaftStore.Services.Accounts;
 
 namespace RaftStore.Server.Api.Etcd;
@@ -12,10 +13,6 @@ internal sealed class EtcdAuthService(
     PasswordHashing passwords
 )
 {
-    private static readonly Comparer<Permission> ByKey = Comparer<Permission>.Create(
-        (left, right) => left.Key.Span.SequenceCompareTo(right.Key.Span)
-    );
-
     /// <summary>Reports whether authentication is enabled.</summary>
     public Task<AuthStatusResponse> StatusAsync(EtcdCall call, EmptyRequest request) =>
         Task.FromResult(
@@ -206,7 +203,12 @@ internal sealed class EtcdAuthService(
         return new AuthRoleGetResponse
         {
             Header = node.Header(),
-            Perm = [.. FindRole(rules, request.Role).Permissions.Select(ToMessage).Order(ByKey)],
+            Perm =
+            [
+                .. FindRole(rules, request.Role)
+                    .Permissions.Select(ToMessage)
+                    .OrderBy(permission => permission.Key, KeyOrder.Instance),
+            ],
         };
     }
 

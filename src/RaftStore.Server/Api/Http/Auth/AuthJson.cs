@@ -4,6 +4,7 @@ using RaftStore.Kv;
 using RaftStore.Server.Requests;
 using RaftStore.Server.Responses;
 using RaftStore.Services.Accounts;
+using RaftStore.Services.History;
 
 namespace RaftStore.Server.Api.Http.Auth;
 
@@ -102,11 +103,11 @@ internal static class AuthJson
         new([
             .. rules
                 .Accounts.Where(account => account.IsToken)
-                .Select(token => new TokenInfo(token.Name, token.Roles, ToTime(token.ExpiresMs))),
+                .Select(token => new TokenInfo(token.Name, token.Roles, HistoryService.TimeOf(token.ExpiresMs))),
         ]);
 
     public static NewTokenResponse ToResponse(NewToken token, string? name = null) =>
-        new(token.Token, ToTime(token.ExpiresMs), name);
+        new(token.Token, HistoryService.TimeOf(token.ExpiresMs), name);
 
     public static RoleInfo ToRoleInfo(AuthRole role) =>
         new()
@@ -115,9 +116,6 @@ internal static class AuthJson
             Permissions = [.. role.Permissions.Select(ToRolePermission)],
             Admin = [.. AdminByName.Where(one => role.Admin.HasFlag(one.Value)).Select(one => one.Key)],
         };
-
-    private static DateTimeOffset? ToTime(long unixMs) =>
-        unixMs == 0 ? null : DateTimeOffset.FromUnixTimeMilliseconds(unixMs);
 
     private static RolePermission ToRolePermission(KeyPermission permission)
     {
