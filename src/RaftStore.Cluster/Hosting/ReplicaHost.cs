@@ -21,12 +21,14 @@ internal abstract class ReplicaHost
     private readonly Dictionary<int, Task> _leaderLosses = [];
 
     private readonly int _electionTimeoutMs;
+    private readonly int _requestTimeoutMs;
 
     /// <param name="time">The machine's clock; null for the real one.</param>
     /// <param name="processors">The number of processors that the node may use.</param>
     protected ReplicaHost(ServerSettings settings, TimeProvider? time, int processors)
     {
         _electionTimeoutMs = settings.MinElectionTimeoutMs;
+        _requestTimeoutMs = settings.RequestTimeoutMs;
         Supervisor = new Supervisor(time, Fail, LogFailure);
         Clock = new NodeClock(Time);
         Budget = new MemoryBudget(settings.MaxMemoryBytes, new ClientLoads(processors, Supervisor));
@@ -40,6 +42,9 @@ internal abstract class ReplicaHost
 
     /// <summary>The node's clock. All deadlines passed to the node refer to this clock.</summary>
     public NodeClock Clock { get; }
+
+    /// <summary>The deadline of a call that begins now, in milliseconds on <see cref="Clock"/>.</summary>
+    public long DefaultDeadlineMs => Clock.NowMs + _requestTimeoutMs;
 
     /// <summary>This machine's time of day, in milliseconds since 1970. It may be wrong, and it may step.</summary>
     public long UnixTimeMs => Time.GetUtcNow().ToUnixTimeMilliseconds();

@@ -82,9 +82,7 @@ internal sealed class Authenticator(
         Problem? unsure = null;
         if (host.Replica is { } replica)
         {
-            unsure = OutcomeMapper.BeforeWrite(
-                await replica.ConfirmReadAsync(host.Clock.NowMs + settings.RequestTimeoutMs)
-            );
+            unsure = OutcomeMapper.BeforeWrite(await replica.ConfirmReadAsync(host.DefaultDeadlineMs));
         }
 
         AuthAccount? account = permissions.Rules?.FindUser(user);
@@ -234,10 +232,7 @@ internal sealed class Authenticator(
                 new LoginSession(known.Caller.Login, known.Caller.Account, known.Caller.SecretRevision, expiresMs)
             );
             ReadOnlyMemory<byte> guarded = GuardedCommand.Encode(Credential.Cluster, command.Encode());
-            ProposalOutcome outcome = await host.StartedReplica.WriteAsync(
-                guarded,
-                host.Clock.NowMs + settings.RequestTimeoutMs
-            );
+            ProposalOutcome outcome = await host.StartedReplica.WriteAsync(guarded, host.DefaultDeadlineMs);
             if (outcome.Certainty != WriteCertainty.Applied)
             {
                 Volatile.Write(ref known.ExtendedMs, extendedMs);
@@ -313,9 +308,7 @@ internal sealed class Authenticator(
             return (caller, null);
         }
 
-        RefusalReason refusal = await host.StartedReplica.ConfirmReadAsync(
-            host.Clock.NowMs + settings.RequestTimeoutMs
-        );
+        RefusalReason refusal = await host.StartedReplica.ConfirmReadAsync(host.DefaultDeadlineMs);
         return (HolderOf(hash), OutcomeMapper.BeforeWrite(refusal));
     }
 

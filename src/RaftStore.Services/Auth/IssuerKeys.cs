@@ -16,7 +16,6 @@ internal sealed partial class IssuerKeys(
     ReplicaHost host,
     Authorizer permissions,
     IIssuerTransport transport,
-    ServerSettings settings,
     ILogger<IssuerKeys> log
 )
 {
@@ -148,7 +147,7 @@ internal sealed partial class IssuerKeys(
             }
 
             AuthChange change = new(rules.Revision, rules.IsEnabled) { Puts = [fetched] };
-            long deadlineMs = host.Clock.NowMs + settings.RequestTimeoutMs;
+            long deadlineMs = host.DefaultDeadlineMs;
             ProposalOutcome outcome = await host.StartedReplica.WriteAsync(
                 GuardedCommand.Encode(Credential.Cluster, change.Encode()),
                 deadlineMs

@@ -18,7 +18,6 @@ internal sealed partial class JwtVerifier(
     ReplicaHost host,
     Authorizer permissions,
     IssuerKeys keys,
-    ServerSettings settings,
     ILogger<JwtVerifier> log
 ) : IDisposable
 {
@@ -81,8 +80,10 @@ internal sealed partial class JwtVerifier(
         Verdict verdict = await JudgeAsync(token, isIdToken);
         if (MayBeOutOfDate(verdict))
         {
-            long deadlineMs = host.Clock.NowMs + settings.RequestTimeoutMs;
-            if (OutcomeMapper.BeforeWrite(await host.StartedReplica.ConfirmReadAsync(deadlineMs)) is { } unsure)
+            if (
+                OutcomeMapper.BeforeWrite(await host.StartedReplica.ConfirmReadAsync(host.DefaultDeadlineMs)) is
+                { } unsure
+            )
             {
                 return (null, unsure);
             }
@@ -117,9 +118,7 @@ internal sealed partial class JwtVerifier(
             }
         }
 
-        return verdict.Failed is null
-            ? (new VerifiedJwt(token, verdict.Caller), null)
-            : (null, Refuse(verdict, from));
+        return verdict.Failed is null ? (new VerifiedJwt(token, verdict.Caller), null) : (null, Refuse(verdict, from));
     }
 
     private static string TimeOf(long unixMs) => $"{DateTimeOffset.FromUnixTimeMilliseconds(unixMs):u}";

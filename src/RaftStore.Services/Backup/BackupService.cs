@@ -9,7 +9,7 @@ namespace RaftStore.Services.Backup;
 /// <summary>
 /// Captures the state for backups, and limits the number of concurrent backups. Both APIs use this service.
 /// </summary>
-internal sealed class BackupService(ReplicaHost host, Authorizer permissions, ServerSettings settings)
+internal sealed class BackupService(ReplicaHost host, Authorizer permissions)
 {
     /// <summary>
     /// The timeout for a backup client that stops reading. The timeout is long, because the client's disk may stall and
@@ -58,7 +58,7 @@ internal sealed class BackupService(ReplicaHost host, Authorizer permissions, Se
         Func<CapturedState, Task> send
     )
     {
-        long deadlineMs = Math.Min(call.DeadlineMs, host.Clock.NowMs + settings.RequestTimeoutMs);
+        long deadlineMs = Math.Min(call.DeadlineMs, host.DefaultDeadlineMs);
         Problem? refused = isStale
             ? permissions.CheckCaughtUp()
             : OutcomeMapper.OfRead(await replica.ConfirmReadAsync(deadlineMs));

@@ -146,8 +146,6 @@ internal sealed class BackupWriter(
 
     private DateTime Now => ArchiveFile.FromUnixMs(host.UnixTimeMs);
 
-    private long DeadlineMs => host.Clock.NowMs + settings.RequestTimeoutMs;
-
     /// <summary>
     /// Finds out what a restore of the newest state would find in the target. Other nodes may have written to it, and
     /// files may be gone.
@@ -445,7 +443,7 @@ internal sealed class BackupWriter(
         // The target may only seem ahead because this node lags, so catch up and compare again.
         if (
             reached > Replica.View?.Revision
-            && thread.Wait(Replica.ConfirmReadAsync(DeadlineMs)) == RefusalReason.None
+            && thread.Wait(Replica.ConfirmReadAsync(host.DefaultDeadlineMs)) == RefusalReason.None
             && reached > Replica.View?.Revision
         )
         {
@@ -508,7 +506,7 @@ internal sealed class BackupWriter(
     /// </summary>
     private CapturedState Capture()
     {
-        if (OutcomeMapper.OfRead(thread.Wait(Replica.ConfirmReadAsync(DeadlineMs))) is { } refused)
+        if (OutcomeMapper.OfRead(thread.Wait(Replica.ConfirmReadAsync(host.DefaultDeadlineMs))) is { } refused)
         {
             throw new BackupException(BackupError.Unavailable, refused.Detail.TrimEnd('.'));
         }

@@ -17,8 +17,6 @@ internal sealed class NodeQuota(ReplicaHost host, ServerSettings settings, ILogg
     /// </summary>
     private const int RetryMs = 100;
 
-    private long DeadlineMs => host.Clock.NowMs + settings.RequestTimeoutMs;
-
     /// <summary>
     /// True if the store's size on this node plus <c>moreBytes</c> exceeds the quota. A read replica always returns
     /// false, because its quota must not make the cluster read-only.
@@ -42,7 +40,7 @@ internal sealed class NodeQuota(ReplicaHost host, ServerSettings settings, ILogg
     {
         Replica replica = host.StartedReplica;
         if (
-            await replica.ConfirmReadAsync(DeadlineMs) != RefusalReason.None
+            await replica.ConfirmReadAsync(host.DefaultDeadlineMs) != RefusalReason.None
             || !IsExceeded(moreBytes)
             || replica.View is not { Limits.IsReadOnly: false } view
         )
@@ -60,8 +58,9 @@ internal sealed class NodeQuota(ReplicaHost host, ServerSettings settings, ILogg
         ReadOnlyMemory<byte> change = new SettingsCommand([
             new KvSettingChange(KvSetting.Find("readOnly")!, 1),
         ]).Encode();
-        return (await replica.WriteAsync(GuardedCommand.Encode(Credential.Cluster, change), DeadlineMs)).Certainty
-            != WriteCertainty.Applied;
+        return (
+                await replica.WriteAsync(GuardedCommand.Encode(Credential.Cluster, change), host.DefaultDeadlineMs)
+            ).Certainty != WriteCertainty.Applied;
     }
 
     /// <summary>

@@ -71,7 +71,7 @@ internal readonly record struct MemberChangeOutcome(
 /// instance, the id of the node's data directory. So an instance of 0 means an operator's request, or a member that no
 /// node has claimed yet. A different instance under a known name means that the old directory may be lost.
 /// </remarks>
-internal sealed class MemberService(MemberHost host, Authorizer permissions, ServerSettings settings)
+internal sealed class MemberService(MemberHost host, Authorizer permissions)
 {
     private readonly MemberReachability _reachability = new(host);
 
@@ -328,8 +328,7 @@ internal sealed class MemberService(MemberHost host, Authorizer permissions, Ser
             && members.IsLearner(present.Id);
     }
 
-    private long DeadlineOf(in ServiceCallContext call) =>
-        Math.Min(call.DeadlineMs, host.Clock.NowMs + settings.RequestTimeoutMs);
+    private long DeadlineOf(in ServiceCallContext call) => Math.Min(call.DeadlineMs, host.DefaultDeadlineMs);
 
     /// <summary>Changes the members.</summary>
     /// <param name="check">A callback that validates the change before it is proposed; null to skip validation.</param>

@@ -8,7 +8,7 @@ using RaftStore.Services.Errors;
 namespace RaftStore.Services.Members;
 
 /// <summary>Finalizes a rolling upgrade. The node must be bootstrapped.</summary>
-internal sealed class UpgradeService(NodeHost host, Authorizer permissions, ServerSettings settings)
+internal sealed class UpgradeService(NodeHost host, Authorizer permissions)
 {
     /// <summary>
     /// Raises the rules version to the newest one that any member supports. Every member must confirm that it supports
@@ -23,7 +23,7 @@ internal sealed class UpgradeService(NodeHost host, Authorizer permissions, Serv
     {
         // The permission check waits until this node has caught up with the leader, so the state that is read below is
         // current.
-        long deadlineMs = Math.Min(call.DeadlineMs, host.Clock.NowMs + settings.RequestTimeoutMs);
+        long deadlineMs = Math.Min(call.DeadlineMs, host.DefaultDeadlineMs);
         if (await permissions.CheckNewestAsync(call, deadlineMs) is { } refused)
         {
             return (default, default, refused);

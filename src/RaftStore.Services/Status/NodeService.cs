@@ -210,7 +210,7 @@ internal sealed class NodeService(ReplicaHost host, ServerSettings settings)
     /// Asks the leader about every member, within the request timeout. Needs <see cref="IsStarted"/>.
     /// </summary>
     public ValueTask<ClusterView> DescribeClusterAsync() =>
-        host.StartedReplica.DescribeClusterAsync(Clock.NowMs + settings.RequestTimeoutMs);
+        host.StartedReplica.DescribeClusterAsync(host.DefaultDeadlineMs);
 
     /// <inheritdoc cref="NodeHost.VersionOf"/>
     public string? VersionOf(NodeId member) => Machine.VersionOf(member);

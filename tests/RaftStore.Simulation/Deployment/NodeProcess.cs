@@ -50,7 +50,7 @@ internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
         );
         _scheduler = new VirtualScheduler(clock, _random);
         _network = new DeploymentNetwork(cluster, this);
-        _members = new MemberService(this, new Authorizer(this), settings);
+        _members = new MemberService(this, new Authorizer(this));
         Incarnation = _random.NextBits();
         Limits = new PeerLimits { SilenceTimeoutMs = 3 * settings.MaxElectionTimeoutMs };
     }

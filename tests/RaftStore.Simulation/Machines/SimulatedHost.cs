@@ -57,8 +57,8 @@ internal sealed class SimulatedHost : MemberHost, IIssuerTransport, IDisposable
         Budget.Transfers.Resize(transferBytes, limitBytes: transferBytes / 2 * 3, maxPermitBytes: transferBytes);
         Limits = new RequestRateLimiter(settings);
         Permissions = new Authorizer(this);
-        IssuerKeys = new IssuerKeys(this, Permissions, this, settings, NullLogger<IssuerKeys>.Instance);
-        Jwts = new JwtVerifier(this, Permissions, IssuerKeys, settings, NullLogger<JwtVerifier>.Instance);
+        IssuerKeys = new IssuerKeys(this, Permissions, this, NullLogger<IssuerKeys>.Instance);
+        Jwts = new JwtVerifier(this, Permissions, IssuerKeys, NullLogger<JwtVerifier>.Instance);
         Authenticator = new Authenticator(this, Permissions, Passwords, Jwts, settings);
         Fairness = new FairQueuing(this, settings, NullLoggerFactory.Instance);
         NodeQuota quota = new(this, settings, NullLogger<NodeQuota>.Instance);
