@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Security.Cryptography;
+using Medallion.Threading;
 using RaftStore.Client;
 
 namespace RaftStore.DistributedLock;
@@ -32,6 +33,14 @@ internal sealed class QueueClient(
         : this(client, options, clock, TaskScheduler.Default, () =>
             RandomNumberGenerator.GetHexString(16, lowercase: true)
         ) { }
+
+    /// <summary>The four ways to acquire a semaphore or a lock by one rule.</summary>
+    /// <param name="subject">What is acquired, as the start of a sentence.</param>
+    /// <param name="rule">Whom the caller waits for.</param>
+    public Acquirer<IDistributedSynchronizationHandle> CreateAcquirer(string subject, QueueRule rule) =>
+        new(subject, async (timeout, caller) =>
+            RaftStoreDistributedLockHandle.Of(await TryAcquireAsync(rule, timeout, caller).ConfigureAwait(false))
+        );
 
     /// <summary>
     /// Waits until the caller is admitted. A waiter whose claim is lost joins the queue again, at the end.

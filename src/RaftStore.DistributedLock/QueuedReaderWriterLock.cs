@@ -6,19 +6,13 @@ namespace RaftStore.DistributedLock;
 internal sealed class QueuedReaderWriterLock(string name, string queue, QueueClient queues)
     : IDistributedUpgradeableReaderWriterLock
 {
-    private readonly Acquirer<IDistributedSynchronizationHandle> _read = new(
+    private readonly Acquirer<IDistributedSynchronizationHandle> _read = queues.CreateAcquirer(
         $"The read lock '{name}'",
-        async (timeout, caller) =>
-            RaftStoreDistributedLockHandle.Of(
-                await queues.TryAcquireAsync(QueueRule.Read(queue), timeout, caller).ConfigureAwait(false)
-            )
+        QueueRule.Read(queue)
     );
-    private readonly Acquirer<IDistributedSynchronizationHandle> _write = new(
+    private readonly Acquirer<IDistributedSynchronizationHandle> _write = queues.CreateAcquirer(
         $"The write lock '{name}'",
-        async (timeout, caller) =>
-            RaftStoreDistributedLockHandle.Of(
-                await queues.TryAcquireAsync(QueueRule.Write(queue), timeout, caller).ConfigureAwait(false)
-            )
+        QueueRule.Write(queue)
     );
     private readonly Acquirer<IDistributedLockUpgradeableHandle> _upgradeable = new(
         $"The upgradeable read lock '{name}'",

@@ -6,14 +6,9 @@ namespace RaftStore.DistributedLock;
 internal sealed class QueuedSemaphore(string name, int maxCount, string queue, QueueClient queues)
     : IDistributedSemaphore
 {
-    private readonly Acquirer<IDistributedSynchronizationHandle> _slot = new(
+    private readonly Acquirer<IDistributedSynchronizationHandle> _slot = queues.CreateAcquirer(
         $"The semaphore '{name}'",
-        async (timeout, caller) =>
-            RaftStoreDistributedLockHandle.Of(
-                await queues
-                    .TryAcquireAsync(QueueRule.Semaphore(queue, maxCount), timeout, caller)
-                    .ConfigureAwait(false)
-            )
+        QueueRule.Semaphore(queue, maxCount)
     );
 
     public string Name { get; } = name;

@@ -98,8 +98,7 @@ internal sealed class ProposedWrites(LoopContext context, Action<WriteWaiter> re
             WriteWaiter? next = WaiterList<WriteWaiter>.After(write);
             if (write.Key <= index)
             {
-                _inLog.Remove(write);
-                finish(write, new ProposalOutcome(WriteCertainty.Unknown, RefusalReason.TimedOut, default));
+                EndAsUnknown(write, RefusalReason.TimedOut);
             }
 
             write = next;
@@ -107,11 +106,7 @@ internal sealed class ProposedWrites(LoopContext context, Action<WriteWaiter> re
     }
 
     /// <summary>Handles a write that timed out before its entry was applied.</summary>
-    public void Expired(WriteWaiter write)
-    {
-        _inLog.Remove(write);
-        finish(write, new ProposalOutcome(WriteCertainty.Unknown, RefusalReason.TimedOut, default));
-    }
+    public void Expired(WriteWaiter write) => EndAsUnknown(write, RefusalReason.TimedOut);
 
     /// <summary>Ends all writes, because the node is stopping.</summary>
     public void Stop()
@@ -119,9 +114,14 @@ internal sealed class ProposedWrites(LoopContext context, Action<WriteWaiter> re
         StatePublished();
         while (_inLog.First is WriteWaiter write)
         {
-            _inLog.Remove(write);
-            finish(write, new ProposalOutcome(WriteCertainty.Unknown, RefusalReason.ShuttingDown, default));
+            EndAsUnknown(write, RefusalReason.ShuttingDown);
         }
+    }
+
+    private void EndAsUnknown(WriteWaiter write, RefusalReason reason)
+    {
+        _inLog.Remove(write);
+        finish(write, new ProposalOutcome(WriteCertainty.Unknown, reason, default));
     }
 
     private ProposalOutcome OutcomeOf(WriteWaiter write, EntryId entry, in KvResult result)
