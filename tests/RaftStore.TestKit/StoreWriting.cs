@@ -24,4 +24,10 @@ public static class StoreWriting
         store.Publish();
         return result;
     }
+
+    extension(DeleteRangeCommand)
+    {
+        public static byte[] Encode(KvRange range, bool wantsPrevious = false) =>
+            new DeleteRangeCommand(range, wantsPrevious).ToBytes();
+    }
 }

@@ -43,10 +43,7 @@ public sealed class ReplayTarget
         _futureMs = timeMs <= futureMs ? futureMs : long.MaxValue;
     }
 
-    /// <summary>After all changes.</summary>
-    public static ReplayTarget End { get; } = AtRevision(long.MaxValue);
-
-    /// <summary>The target revision; <see cref="long.MaxValue"/> if the target is a time, or the end.</summary>
+    /// <summary>The target revision; <see cref="long.MaxValue"/> if the target is a time.</summary>
     internal long Revision { get; } = long.MaxValue;
 
     /// <summary>The target time; <see cref="long.MaxValue"/> if the target is not a time.</summary>

@@ -66,11 +66,6 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
 
     internal KvRange Range => HasEnd ? KvRange.Between(Start.ToArray(), End.ToArray()) : KvRange.From(Start.ToArray());
 
-    /// <summary>Encodes the command.</summary>
-    /// <exception cref="ArgumentException">The range's start or end exceeds the maximum key length.</exception>
-    public static byte[] Encode(KvRange range, bool wantsPrevious = false) =>
-        new DeleteRangeCommand(range, wantsPrevious).ToBytes();
-
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> Encode() => ToBytes();
 

@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Sockets;
 
@@ -33,9 +32,6 @@ internal sealed class TcpRelay : IDisposable
     }
 
     public IPEndPoint Address { get; }
-
-    /// <summary>The two sockets of each open connection.</summary>
-    public ConcurrentDictionary<Socket, Socket> ServersByClient { get; } = [];
 
     /// <summary>
     /// Connects to <paramref name="target"/> over a link. This method throws if the target refuses the connection. A
@@ -132,7 +128,7 @@ internal sealed class TcpRelay : IDisposable
             try
             {
                 Socket client = await _listener.AcceptAsync().ConfigureAwait(false);
-                _ = ServeAsync(client, target, link);
+                _ = ForwardAsync(client, NewSocket(), target, link, _disposed.Token);
             }
             catch (Exception exception) when (RelayLink.IsEnd(exception))
             {
@@ -140,13 +136,5 @@ internal sealed class TcpRelay : IDisposable
                 await Task.Delay(1).ConfigureAwait(false);
             }
         }
-    }
-
-    private async Task ServeAsync(Socket client, IPEndPoint target, IRelayLink link)
-    {
-        Socket server = NewSocket();
-        ServersByClient[client] = server;
-        await ForwardAsync(client, server, target, link, _disposed.Token).ConfigureAwait(false);
-        ServersByClient.TryRemove(client, out _);
     }
 }

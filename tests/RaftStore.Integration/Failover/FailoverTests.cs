@@ -14,6 +14,7 @@ public sealed class FailoverTests : IDisposable
 
     private readonly List<IDisposable> _owned = [];
     private readonly Dictionary<TestNode, TcpRelay> _proxies = [];
+    private readonly Dictionary<TestNode, ResettableLink> _links = [];
 
     public void Dispose() => _owned.ForEach(item => item.Dispose());
 
@@ -186,7 +187,7 @@ public sealed class FailoverTests : IDisposable
                 await Eventually.PassAsync(TimeSpan.FromSeconds(1.5));
                 List<TestNode> restarted = [.. cluster.Nodes.Where((_, i) => ((combination >> i) & 1) == 1)];
                 restarted.ForEach(node => _proxies[node].StopListening());
-                restarted.ForEach(node => _proxies[node].ResetAll());
+                restarted.ForEach(node => _links[node].ResetAll());
                 restarted.ForEach(node => _proxies[node].Dispose());
                 await Eventually.PassAsync(TimeSpan.FromMilliseconds(200));
                 restarted.ForEach(node => StartProxy(node, _proxies[node].Address.Port));
@@ -223,7 +224,7 @@ public sealed class FailoverTests : IDisposable
                     TestNode[] pair = [.. cluster.Nodes.OrderBy(_ => random.Next())];
                     if (random.Next(2) == 0)
                     {
-                        _proxies[pair[0]].ResetAny(random);
+                        _links[pair[0]].ResetAny(random);
                     }
                     else
                     {
@@ -286,7 +287,8 @@ public sealed class FailoverTests : IDisposable
     /// <summary>Starts a proxy in front of a node's peer port, and makes the node advertise it.</summary>
     private void StartProxy(TestNode node, int port)
     {
-        TcpRelay proxy = new(port, node.PeerPort, new RelayLink());
+        _links[node] = new ResettableLink(new RelayLink());
+        TcpRelay proxy = new(port, node.PeerPort, _links[node]);
         _owned.Add(proxy);
         _proxies[node] = proxy;
         node.PeerAdvertise = proxy.Address.ToString();

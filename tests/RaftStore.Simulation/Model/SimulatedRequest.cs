@@ -82,7 +82,12 @@ internal sealed record SimulatedRequest(
         new(RequestKind.Write, key, null, DeleteCommand.Encode(Encoding.ASCII.GetBytes(key)));
 
     public static SimulatedRequest DeleteAll() =>
-        new(RequestKind.Write, null, null, DeleteRangeCommand.Encode(KvRange.Prefix("key"u8.ToArray())));
+        new(
+            RequestKind.Write,
+            null,
+            null,
+            new DeleteRangeCommand(KvRange.Prefix("key"u8.ToArray())).Encode().ToArray()
+        );
 
     /// <summary>Creates a request that sets how long history is kept, by age and by number of revisions.</summary>
     public static SimulatedRequest KeepHistory(long ageMs, long revisions) =>

@@ -13,6 +13,7 @@ public sealed class TcpRelayTests : IDisposable
 
     private readonly TcpListener _target = new(IPAddress.Loopback, 0);
     private readonly TcpClient _caller = new();
+    private readonly ResettableLink _link = new(new DelayedLink(Delay));
     private readonly TcpRelay _relay;
     private readonly CancellationTokenSource _deadline = new(TimeSpan.FromMinutes(2));
 
@@ -20,7 +21,7 @@ public sealed class TcpRelayTests : IDisposable
     {
         Requires.Unix("its delays call the C library");
         _target.Start();
-        _relay = new(0, ((IPEndPoint)_target.LocalEndpoint).Port, new DelayedLink(Delay));
+        _relay = new(0, ((IPEndPoint)_target.LocalEndpoint).Port, _link);
         _caller.Connect(_relay.Address);
     }
 
@@ -59,8 +60,10 @@ public sealed class TcpRelayTests : IDisposable
     public async Task ResetAll_OpenConnection_EndsItWithAnError()
     {
         using TcpClient target = await _target.AcceptTcpClientAsync(_deadline.Token);
+        await _caller.GetStream().WriteAsync(new byte[1], _deadline.Token);
+        await target.GetStream().ReadExactlyAsync(new byte[1], _deadline.Token);
 
-        _relay.ResetAll();
+        _link.ResetAll();
 
         await Assert.ThrowsAsync<IOException>(() =>
             _caller.GetStream().ReadAsync(new byte[1], _deadline.Token).AsTask()
