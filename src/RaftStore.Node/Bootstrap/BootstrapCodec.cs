@@ -115,7 +115,7 @@ public static class BootstrapCodec
             message.InitialMembers.All(member =>
                 IsName(member.Name) && member.PeerAddress.Length is > 0 and <= MaxAddressLength
             )
-            && message.InitialMembers.Select(member => member.Name).Distinct().Count() == message.InitialMembers.Length;
+            && message.InitialMembers.DistinctBy(member => member.Name).Count() == message.InitialMembers.Length;
         if (!areMembersValid || !message.Met.All(IsName))
         {
             return "a name or an address in it is missing, too long or duplicated";

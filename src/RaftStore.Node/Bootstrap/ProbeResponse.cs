@@ -54,8 +54,7 @@ public static class ProbeResponse
             && response.InitialMembers.All(member =>
                 NodeName.IsValid(member.Name) && member.PeerAddress.Length is > 0 and <= BootstrapCodec.MaxAddressLength
             )
-            && response.InitialMembers.Select(member => member.Name).Distinct().Count()
-                == response.InitialMembers.Length;
+            && response.InitialMembers.DistinctBy(member => member.Name).Count() == response.InitialMembers.Length;
         if (!isValid)
         {
             throw new HandshakeException("the response has no name, or something in it is too long or duplicated");
