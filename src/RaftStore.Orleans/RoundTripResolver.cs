@@ -1,3 +1,6 @@
+using System.Collections;
+using System.ComponentModel;
+using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
 using System.Text.RegularExpressions;
@@ -10,6 +13,8 @@ namespace RaftStore.Orleans;
 /// Makes Json.NET read every member that it writes, and refuses to write the types for which that is impossible.
 /// </summary>
 /// <param name="binder">Orleans' binder, which writes any type's name, but reads only those that it allows.</param>
+[UnconditionalSuppressMessage("Trimming", "IL2026", Justification = "Json.NET cannot be trimmed.")]
+[UnconditionalSuppressMessage("Trimming", "IL2072", Justification = "Json.NET cannot be trimmed.")]
 internal sealed class RoundTripResolver(ISerializationBinder binder) : DefaultContractResolver, ISerializationBinder
 {
     public Type BindToType(string? assemblyName, string typeName) => binder.BindToType(assemblyName, typeName);
@@ -25,62 +30,113 @@ internal sealed class RoundTripResolver(ISerializationBinder binder) : DefaultCo
     protected override JsonContract CreateContract(Type objectType)
     {
         JsonContract contract = base.CreateContract(objectType);
-        if (
-            objectType.IsStack()
-            || contract is JsonObjectContract { DefaultCreator: null, OverrideCreator: null, CreatorParameters: [] }
-        )
+        if (contract is JsonObjectContract members)
         {
-            contract.OnSerializingCallbacks.Add((_, _) => throw StoredMember.Refuse(objectType.Name));
+            AddSetters(members);
+        }
+        else if (objectType.IsLossyCollection() || HasUnreadableKeys(contract))
+        {
+            contract.Converter ??= new Refusal();
+        }
+        else if (contract is JsonDictionaryContract dictionary)
+        {
+            // Json.NET would read these keys as its own metadata.
+            dictionary.DictionaryKeyResolver = key =>
+                key is "$id" or "$ref" or "$type" or "$values"
+                    ? throw new NotSupportedException($"The key {key} is reserved.")
+                    : key;
+
+            // It cannot read a read-only dictionary that has an id.
+            dictionary.IsReference ??= dictionary.DefaultCreator is null ? false : null;
         }
 
-        // Json.NET would read these keys as its own metadata.
-        (contract as JsonDictionaryContract)?.DictionaryKeyResolver = key =>
-            key is "$id" or "$ref" or "$type" or "$values"
-                ? throw new NotSupportedException($"The key {key} is reserved.")
-                : key;
         return contract;
     }
 
-    [UnconditionalSuppressMessage("Trimming", "IL2072", Justification = "Json.NET cannot be trimmed.")]
-    protected override JsonProperty CreateProperty(MemberInfo member, MemberSerialization memberSerialization)
+    /// <summary>Json.NET writes any key as its text, but reads only those with a converter.</summary>
+    private static bool HasUnreadableKeys(JsonContract contract) =>
+        contract is JsonDictionaryContract { DictionaryKeyType: { } key }
+        && key != typeof(object)
+        && !TypeDescriptor.GetConverter(key).CanConvertFrom(typeof(string));
+
+    private static void AddSetters(JsonObjectContract contract)
     {
-        JsonProperty property = base.CreateProperty(member, memberSerialization);
-        bool isReadable = member.TryFindStorage(out MemberInfo? storage);
-        Type type = property.PropertyType = (storage as FieldInfo)?.FieldType ?? property.PropertyType!;
-
-        // The declared type is enough to read these, and Orleans would refuse many of the actual types' names.
-        if (type is { Namespace: "System.Collections.Generic", Name: not "IReadOnlySet`1" })
+        if (contract is { DefaultCreator: null, OverrideCreator: null, CreatorParameters: [] })
         {
-            property.TypeNameHandling ??= TypeNameHandling.None;
+            contract.OnSerializingCallbacks.Add((_, _) => throw StoredMember.Refuse(contract.UnderlyingType.Name));
         }
 
-        if (storage is not null)
+        static MemberInfo MemberOf(JsonProperty property) =>
+            property
+                .DeclaringType!.GetTypeInfo()
+                .DeclaredMembers.First(member => member.Name == property.UnderlyingName);
+
+        // Orleans prefers a constructor without parameters, even a private one.
+        var parameters = contract is { DefaultCreator: not null, OverrideCreator: null }
+            ? null
+            : contract.CreatorParameters;
+        var byHandled = contract.Properties.ToLookup(property =>
+            property.Ignored || parameters?.GetClosestMatchProperty(property.PropertyName!) is not null
+        );
+        var found = StoredMember.FindStorage(byHandled[true].Select(MemberOf), byHandled[false].Select(MemberOf));
+        foreach (JsonProperty property in byHandled[false])
         {
-            property.Writable = true;
-            property.ObjectCreationHandling = ObjectCreationHandling.Replace;
-            property.ValueProvider = new Provider(property.ValueProvider!, storage);
-        }
-        else if (!isReadable)
-        {
-            property.ShouldSerialize = _ => throw StoredMember.Refuse($"{member.DeclaringType}.{member.Name}");
-        }
-        else if (!type.IsValueType && type != typeof(string))
-        {
-            // Json.NET would add to a computed collection, and other members could refer to the objects in it.
-            property.ShouldSerialize = property.ShouldDeserialize = _ => false;
+            if (!found.TryGetValue(MemberOf(property), out MemberInfo? storage))
+            {
+                property.ShouldSerialize = _ =>
+                    throw StoredMember.Refuse($"{property.DeclaringType}.{property.UnderlyingName}");
+            }
+            else if (storage is not null)
+            {
+                property.Writable = true;
+                property.ObjectCreationHandling = ObjectCreationHandling.Replace;
+                property.ValueProvider = new Provider(property.ValueProvider!, storage);
+
+                // A view is read as the collection behind it.
+                if (storage is FieldInfo field && field.FieldType != property.PropertyType)
+                {
+                    property.PropertyType = field.FieldType;
+                    property.TypeNameHandling ??= TypeNameHandling.None;
+                }
+            }
+            else if (!property.PropertyType!.IsValueType && property.PropertyType != typeof(string))
+            {
+                // Json.NET would add to a computed collection, and other members could refer to the objects in it.
+                property.ShouldSerialize = property.ShouldDeserialize = _ => false;
+            }
         }
 
-        return property;
+        // The declared type is enough to read a sequence, and Orleans would refuse many of the actual types' names.
+        foreach (JsonProperty property in contract.Properties.Concat(contract.CreatorParameters))
+        {
+            if (
+                property.PropertyType!.Name
+                is "IEnumerable`1"
+                    or "IReadOnlyCollection`1"
+                    or "IReadOnlyList`1"
+                    or "IList`1"
+            )
+            {
+                property.TypeNameHandling ??= TypeNameHandling.None;
+            }
+        }
     }
 
-    /// <summary>A member that the constructor takes needs no storage of its own.</summary>
-    protected override JsonProperty CreatePropertyFromConstructorParameter(
-        JsonProperty? matchingMemberProperty,
-        ParameterInfo parameterInfo
-    )
+    /// <summary>Refuses to write a value. What is stored still reads.</summary>
+    private sealed class Refusal : JsonConverter<IEnumerable>
     {
-        matchingMemberProperty?.ShouldSerialize = null;
-        return base.CreatePropertyFromConstructorParameter(matchingMemberProperty, parameterInfo);
+        public override bool CanRead => false;
+
+        public override void WriteJson(JsonWriter writer, IEnumerable? value, JsonSerializer serializer) =>
+            throw StoredMember.Refuse($"{value!.GetType().Name} at '{writer.Path}'");
+
+        public override IEnumerable ReadJson(
+            JsonReader reader,
+            Type objectType,
+            IEnumerable? existingValue,
+            bool hasExistingValue,
+            JsonSerializer serializer
+        ) => throw new UnreachableException();
     }
 
     private sealed class Provider(IValueProvider getter, MemberInfo storage) : IValueProvider

@@ -26,10 +26,10 @@ public sealed class NativeAotTests
         "src/Directory.Build.props: <IsAotCompatible>true, IL2104, IL3053, "
             + "<EnableAotAnalyzer>false, <EnableTrimAnalyzer>false, <EnableSingleFileAnalyzer>false",
         "src/RaftStore.Client/Serialization/RaftStoreJsonSerializer.cs: IL2026, IL3050",
-        "src/RaftStore.Client/Serialization/StoredMember.cs: IL2070, IL2075",
+        "src/RaftStore.Client/Serialization/RoundTripContracts.cs: IL2026, IL2070",
         "src/RaftStore.Etcd/EtcdModel.cs: IL2091",
         "src/RaftStore.Node/Codec/ProtobufMessages.cs: IL2091",
-        "src/RaftStore.Orleans/RoundTripResolver.cs: IL2072",
+        "src/RaftStore.Orleans/RoundTripResolver.cs: IL2026, IL2072",
     ];
 
     /// <summary>These work in the native programs, although their authors do not promise it.</summary>

@@ -142,3 +142,108 @@ public sealed class Undo
 {
     public Stack<int> Steps { get; set; } = new();
 }
+
+/// <summary>Has computed properties beside private fields that look as if they held their values.</summary>
+public sealed class Invoice
+{
+    private readonly Lock _gate = new();
+    private readonly List<string> _events = [];
+    private string? _title;
+    private bool _isDirty;
+
+    public string Name { get; set; } = "";
+
+    public List<string> Lines { get; set; } = [];
+
+    public string Title => _title ??= Name.ToUpperInvariant();
+
+    public bool HasName => Name.Length > 0;
+
+    public List<string> Sorted => [.. Lines.Order()];
+
+    public int Count
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return Lines.Count;
+            }
+        }
+    }
+
+    public int Flush() => _isDirty ? _events.Count : 0;
+
+    public void Touch() => _isDirty = true;
+}
+
+/// <summary>Its initial collection belongs to all users.</summary>
+public sealed class User
+{
+    public static readonly HashSet<string> DefaultRoles = ["user"];
+
+    public HashSet<string> Roles { get; private set; } = DefaultRoles;
+
+    public int Age
+    {
+        get;
+        private set => field = value > 0 ? value : throw new ArgumentOutOfRangeException(nameof(value));
+    }
+
+    public IReadOnlyDictionary<string, int> Limits { get; init; } = new Dictionary<string, int> { ["day"] = 1 };
+
+    public static User Admin() => new() { Roles = ["admin"] };
+}
+
+/// <summary>Each shows state in a way that cannot be undone.</summary>
+public static class Unreadable
+{
+    public sealed class Gross
+    {
+        private int _price;
+
+        public int Price => _price * 2;
+
+        public void Add(int price) => _price += price;
+    }
+
+    public sealed class Ledger<T>
+    {
+        private readonly List<T> _entries = [];
+
+        public bool IsEmpty => CountEntries() == 0;
+
+        private int CountEntries() => _entries.Count;
+    }
+
+    public sealed class Index
+    {
+        private readonly Dictionary<string, int> _items = [];
+
+        public IEnumerable<int> Items => _items.Values;
+    }
+
+    public sealed class Iterator
+    {
+        private readonly List<int> _items = [];
+
+        public IEnumerable<int> Items
+        {
+            get { yield return _items.Count; }
+        }
+    }
+
+    public sealed class View
+    {
+        private readonly List<int> _items = [];
+
+        public View() => Items = _items.AsReadOnly();
+
+        public IReadOnlyList<int> Items { get; }
+    }
+
+    public sealed class Results : List<int>
+    {
+        public int Total { get; set; }
+    }
+}

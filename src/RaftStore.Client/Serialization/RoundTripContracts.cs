@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
@@ -11,6 +12,8 @@ namespace RaftStore.Client;
 /// impossible. Each type is judged once, by its contract. Thread-safe.
 /// </summary>
 /// <param name="plain">The options without <see cref="AddSetters"/>, which cannot ask for its own results.</param>
+[UnconditionalSuppressMessage("Trimming", "IL2026", Justification = "Trimmed storage is refused.")]
+[UnconditionalSuppressMessage("Trimming", "IL2070", Justification = "Trimmed properties hold nothing.")]
 internal sealed class RoundTripContracts(JsonSerializerOptions plain)
 {
     private readonly ConcurrentDictionary<Type, string?> _losses = [];
@@ -26,26 +29,53 @@ internal sealed class RoundTripContracts(JsonSerializerOptions plain)
 
     public void AddSetters(JsonTypeInfo contract)
     {
+        var found = FindStorage(contract);
         foreach (JsonPropertyInfo property in contract.Properties)
         {
             // A member of an unreadable type gets no setter, so that the rest of a stored value can still be read.
             if (
-                Unread(property) is { } member
-                && member.TryFindStorage(out MemberInfo? storage)
-                && storage is not null
+                property.AttributeProvider is MemberInfo member
+                && found.GetValueOrDefault(member) is { } storage
                 && LossIn(property.PropertyType, []) is null
             )
             {
                 property.Set = storage.Store;
             }
         }
+
+        // An object is written as its declared type, so only the write itself can notice a derived one.
+        if (contract is { Kind: JsonTypeInfoKind.Object, Type.IsSealed: false, PolymorphismOptions: null })
+        {
+            contract.OnSerializing += value =>
+            {
+                if (FindAddedProperty(value.GetType(), contract.Type) is { } lost)
+                {
+                    throw new NotSupportedException(
+                        $"{lost} would be lost. Add its type to {contract.Type.Name} with [JsonDerivedType]."
+                    );
+                }
+            };
+        }
     }
 
-    /// <summary>The member of a property that is written but not read; otherwise null.</summary>
-    private static MemberInfo? Unread(JsonPropertyInfo property) =>
-        property is { Get: not null, Set: null, AssociatedParameter: null }
-            ? property.AttributeProvider as MemberInfo
-            : null;
+    /// <summary>The name of a settable property that a type has beyond a base type; null if it has none.</summary>
+    private static string? FindAddedProperty(Type actual, Type declared) =>
+        actual == declared
+            ? null
+            : actual
+                .GetProperties()
+                .Where(property => property.CanWrite && declared.GetMember(property.Name) is [])
+                .Select(property => $"{actual.Name}.{property.Name}")
+                .FirstOrDefault();
+
+    private static bool IsUnread(JsonPropertyInfo property) =>
+        property is { Get: not null, Set: null, AssociatedParameter: null };
+
+    private static Dictionary<MemberInfo, MemberInfo?> FindStorage(JsonTypeInfo contract)
+    {
+        var members = contract.Properties.ToLookup(IsUnread, property => property.AttributeProvider);
+        return StoredMember.FindStorage(members[false].OfType<MemberInfo>(), members[true].OfType<MemberInfo>());
+    }
 
     private static bool CanCreate(JsonTypeInfo contract)
     {
@@ -62,7 +92,7 @@ internal sealed class RoundTripContracts(JsonSerializerOptions plain)
         try
         {
             JsonSerializer.Deserialize(contract.Kind == JsonTypeInfoKind.Enumerable ? "[]" : "{}", contract);
-            return !contract.Type.IsStack();
+            return !contract.Type.IsLossyCollection();
         }
         catch (NotSupportedException)
         {
@@ -84,14 +114,12 @@ internal sealed class RoundTripContracts(JsonSerializerOptions plain)
         }
 
         bool canCreate = CanCreate(contract);
+        var found = FindStorage(contract);
         foreach (JsonPropertyInfo property in contract.Properties)
         {
             var member = (MemberInfo?)property.AttributeProvider;
             MemberInfo? storage = member;
-            if (
-                Unread(property) is not null
-                && !(member!.TryFindStorage(out storage) && (canCreate || storage is null))
-            )
+            if (IsUnread(property) && !(found.TryGetValue(member!, out storage) && (canCreate || storage is null)))
             {
                 return $".{member!.Name}";
             }

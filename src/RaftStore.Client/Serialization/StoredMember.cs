@@ -10,105 +10,156 @@ namespace RaftStore.Client;
 /// Finds and sets the storage of a serialized member, by the declared members of its type. The default serializers of
 /// the client and of RaftStore.Orleans share this file.
 /// </summary>
-[UnconditionalSuppressMessage("Trimming", "IL2070", Justification = "Trimmed storage is refused.")]
-[UnconditionalSuppressMessage("Trimming", "IL2075", Justification = "Trimmed storage is refused.")]
+[RequiresUnreferencedCode("Looks for fields and constructors.")]
 internal static class StoredMember
 {
-    /// <summary>Finds where a member keeps its value.</summary>
-    /// <param name="member">A property or a field.</param>
-    /// <param name="storage">A field, or a property with any setter. Null for a computed property.</param>
-    /// <returns>False if the member may have a value of its own that cannot be set.</returns>
-    public static bool TryFindStorage(this MemberInfo member, out MemberInfo? storage)
+    /// <summary>Finds where the members of one type keep their values.</summary>
+    /// <param name="handled">The members that the serializer reads or ignores by itself.</param>
+    /// <param name="others">The other members that it writes.</param>
+    /// <returns>
+    /// For each of the others, a field or a property with any setter; null if it is computed. It is missing if it shows
+    /// state that cannot be restored.
+    /// </returns>
+    public static Dictionary<MemberInfo, MemberInfo?> FindStorage(
+        IEnumerable<MemberInfo> handled,
+        IEnumerable<MemberInfo> others
+    )
     {
-        storage = member;
-        if (member is not PropertyInfo { CanWrite: false, PropertyType: var type, DeclaringType: { } owner } property)
+        var getOnly = others.OfType<PropertyInfo>().Where(property => !property.CanWrite);
+        var storage = others.Except(getOnly).ToDictionary(member => member, MemberInfo? (member) => member);
+
+        // A native application has no code to look at, and hides its fields.
+        if (!getOnly.Any() || !RuntimeFeature.IsDynamicCodeSupported)
         {
-            return true;
+            return storage;
         }
 
-        // A Lazy<T> only caches a computed value.
-        var fields = owner
-            .GetFields(BindingFlags.Instance | BindingFlags.NonPublic)
-            .Where(field => field.FieldType.Name != "Lazy`1");
-        if (fields.FirstOrDefault(field => NameOf(field) == NameOf(member)) is { FieldType: var held } named)
+        Getter[] getters = [.. getOnly.Select(property => new Getter(property))];
+        var restored = handled
+            .Concat(storage.Keys)
+            .SelectMany(member => member is PropertyInfo property ? new Getter(property).Fields : [(FieldInfo)member])
+            .Select(field => field.FieldHandle)
+            .ToHashSet();
+        bool IsRestored(FieldInfo field) => restored.Contains(field.FieldHandle);
+
+        foreach (Getter getter in getters)
         {
-            bool fits = held.IsAssignableFrom(type) || (type.IsCollection() && held.IsRefillable());
-            storage = fits ? named : null;
-            return fits;
+            if (
+                getter.Fields is [var field]
+                && (getter.ReturnsField || (getter.OnlyWraps && field.FieldType.IsCollection()))
+                && Fits(field, getter.Property.PropertyType)
+                && restored.Add(field.FieldHandle)
+            )
+            {
+                storage[getter.Property] = field;
+            }
         }
 
-        // The property may expose a field of another name, which no other member restores.
-        FieldInfo[] suspects =
-        [
-            .. fields
-                .ExceptBy(owner.GetProperties().Select(NameOf), NameOf)
-                .Where(field =>
-                    type.IsAssignableFrom(field.FieldType) || (type.IsCollection() && field.FieldType.IsCollection())
-                ),
-        ];
-        storage = suspects is [var only] && only.FieldType == type && type.IsRefillable() ? only : null;
+        foreach (Getter getter in getters)
+        {
+            Type type = getter.Property.PropertyType;
 
-        // Native compilation hides the field of an auto-property.
-        return storage is not null
-            || (suspects is [] && !property.GetMethod!.IsDefined(typeof(CompilerGeneratedAttribute)));
+            // A constructor may have made this property a view of a private collection, which would stay empty.
+            if (
+                getter.IsAutomatic
+                && type.IsInterface
+                && getter
+                    .Property.DeclaringType!.GetRuntimeFields()
+                    .Any(field => !field.IsStatic && !IsRestored(field) && type.IsAssignableFrom(field.FieldType))
+            )
+            {
+                storage.Remove(getter.Property);
+            }
+            else if (
+                // Locks hold no state. Neither do caches of what is restored.
+                getter.Fields.All(field =>
+                    IsRestored(field)
+                    || field is { IsInitOnly: true, FieldType.Name: "Object" or "Lock" or "Lazy`1" }
+                    || (getter.Assigns(field) && getter.Fields.Any(IsRestored))
+                )
+            )
+            {
+                storage.TryAdd(getter.Property, null);
+            }
+        }
+
+        return storage;
     }
 
-    /// <summary>
-    /// Sets a value. A collection is refilled if it has no setter, or if it has a comparer, which JSON does not store.
-    /// </summary>
+    /// <summary>Sets a value. The initial collection is replaced, because other objects may share it.</summary>
     public static void Store(this MemberInfo storage, object owner, object? value)
     {
         if (storage is FieldInfo field)
         {
-            field.SetValue(owner, field.FieldType.IsRefillable() ? Refill(field.GetValue(owner), value) : value);
+            field.SetValue(owner, Convert(field.FieldType, field.GetValue));
             return;
         }
 
         var property = (PropertyInfo)storage;
-        object? initial = property.PropertyType.IsCollection() ? property.GetValue(owner) : null;
-        property.SetValue(owner, initial?.GetType().GetProperty("Comparer") is null ? value : Refill(initial, value));
+        try
+        {
+            property.SetValue(owner, Convert(property.PropertyType, property.GetValue));
+        }
+        catch (TargetInvocationException) when (Equals(property.GetValue(owner), value))
+        {
+            // A setter may refuse the value of a member that was never set.
+        }
+
+        // JSON stores no comparer, so a collection gets that of the initial one.
+        object? Convert(Type declared, Func<object, object?> get)
+        {
+            if (value?.GetType().IsCollection() != true)
+            {
+                return value;
+            }
+
+            object? initial = get(owner);
+            if (
+                ComparerOf(initial) is { } comparer
+                && comparer != ComparerOf(value)
+                && initial!.GetType().GetConstructor([value.GetType(), comparer.GetType()]) is { } copy
+            )
+            {
+                return copy.Invoke([value, comparer]);
+            }
+
+            return declared.IsInstanceOfType(value) ? value : Activator.CreateInstance(declared, value);
+        }
     }
 
-    /// <summary>True for a stack, which both serializers would reverse.</summary>
-    public static bool IsStack(this Type type) => type.IsCollection() && type.GetMember("Push") is not [];
+    /// <summary>
+    /// True for a stack, which both serializers would reverse, and for a collection with data beside its items.
+    /// </summary>
+    public static bool IsLossyCollection(this Type type) =>
+        type.IsCollection()
+        && (
+            type.GetMember("Push") is not []
+            || type.GetProperties()
+                .Any(property => property.GetSetMethod()?.IsDefined(typeof(CompilerGeneratedAttribute)) == true)
+        );
 
     /// <summary>The error for a write that would lose a member.</summary>
     public static NotSupportedException Refuse(string member) =>
         new(
-            $"{member} could not be read back. Give it a setter and a type that JSON can create, or mark it [JsonIgnore]."
+            $"{member} could not be read back. Give it a setter and a type that JSON can create, or mark it with the serializer's [JsonIgnore]."
         );
 
-    /// <summary>The same text for <c>Items</c>, <c>_items</c>, <c>m_items</c> and the compiler's fields.</summary>
-    private static string NameOf(MemberInfo member) =>
-        member.Name.Split('>')[0].Replace("m_", "").Trim('<', '_').ToUpperInvariant();
+    /// <summary>True if a field can take what is read for a type. An interface of sequences is read as a list.</summary>
+    private static bool Fits(FieldInfo field, Type read) =>
+        field.FieldType is var held
+        && (
+            held.IsAssignableFrom(read)
+            || (read.IsCollection() && !held.IsLossyCollection() && held.GetConstructor([read]) is not null)
+            || (
+                held.Name is "IList`1" or "ICollection`1"
+                && read.IsInterface
+                && read.GenericTypeArguments.SequenceEqual(held.GenericTypeArguments)
+            )
+        );
 
     private static bool IsCollection(this Type type) =>
         type != typeof(string) && type.IsAssignableTo(typeof(IEnumerable));
 
-    /// <summary>False for arrays, and for read-only and immutable collections.</summary>
-    private static bool IsRefillable(this Type type) =>
-        type.GetInterface("ICollection`1") is not null
-        && (type.IsInterface || type.GetMethod("Clear", [])?.ReturnType == typeof(void));
-
-    /// <returns>The initial collection with the value's items; the value itself if that is impossible.</returns>
-    private static object? Refill(object? initial, object? value)
-    {
-        Type? collection = initial?.GetType().GetInterface("ICollection`1");
-        if (
-            value == initial
-            || value is not IEnumerable items
-            || collection?.GetProperty("IsReadOnly")?.GetValue(initial) is not false
-        )
-        {
-            return value;
-        }
-
-        collection.GetMethod("Clear")!.Invoke(initial, null);
-        foreach (object? item in items)
-        {
-            collection.GetMethod("Add")!.Invoke(initial, [item]);
-        }
-
-        return initial;
-    }
+    private static object? ComparerOf(object? collection) =>
+        collection?.GetType().GetProperty("Comparer")?.GetValue(collection);
 }

@@ -138,12 +138,31 @@ public sealed class DefaultSerializerTests(Stores stores)
     }
 
     [Fact]
+    public async Task State_ComputedAndSharedValues_ChangeNothingElse()
+    {
+        using IHost silo = Build();
+
+        Invoice invoice = await RoundTripAsync(silo, new Invoice { Name = "old", Lines = ["b", "a"] });
+        invoice.Name = "new";
+        invoice.Touch();
+        User admin = await RoundTripAsync(silo, User.Admin(), "admin");
+
+        Assert.Equal(("NEW", 2, 0), (invoice.Title, invoice.Count, invoice.Flush()));
+        Assert.Equal(("admin", "user"), (Assert.Single(admin.Roles), Assert.Single(new User().Roles)));
+        Assert.Equal(1, admin.Limits["day"]);
+    }
+
+    [Fact]
     public async Task Write_StateThatCouldNotBeRead_ThrowsAndStoresNothing()
     {
         using IHost silo = Build();
 
         await AssertRefusedAsync(new List<Wallet> { new() }, "Wallet.Balance");
-        await AssertRefusedAsync(new Undo(), "Stack");
+        await AssertRefusedAsync(new Undo(), "Steps");
+        await AssertRefusedAsync(new Unreadable.Gross(), "Gross.Price");
+        await AssertRefusedAsync(new Unreadable.Index(), "Index.Items");
+        await AssertRefusedAsync(new Unreadable.Results(), "Results");
+        await AssertRefusedAsync(new Dictionary<(int, int), int>(), "Dictionary");
         await AssertRefusedAsync<object>(new PlainProduct(), nameof(PlainProduct));
         await AssertRefusedAsync(new Dictionary<string, string> { ["$id"] = "a" }, "$id");
 
@@ -170,6 +189,8 @@ public sealed class DefaultSerializerTests(Stores stores)
 
         Assert.Equal(Account.Used().ToString(), (await ReadAsync(Account.Used())).ToString());
         Assert.Equal("w", (await ReadAsync(new Wallet { Name = "w" })).Name);
+        Assert.Equal(1, (await ReadAsync(User.Admin())).Limits["day"]);
+        Assert.Empty((await ReadAsync(new Undo())).Steps);
 
         async Task<T> ReadAsync<T>(T written)
         {

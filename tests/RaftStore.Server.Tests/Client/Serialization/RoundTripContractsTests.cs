@@ -28,6 +28,20 @@ public sealed partial class RoundTripContractsTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
+    public void RoundTrip_ComputedAndSharedValues_ChangeNothingElse(bool isGenerated)
+    {
+        Invoice invoice = RoundTrip(Serializer(isGenerated), new Invoice { Name = "old", Lines = ["b", "a"] });
+        invoice.Name = "new";
+        invoice.Touch();
+        User admin = RoundTrip(Serializer(isGenerated), User.Admin());
+
+        Assert.Equal(("NEW", 2, 0), (invoice.Title, invoice.Count, invoice.Flush()));
+        Assert.Equal(("admin", "user"), (Assert.Single(admin.Roles), Assert.Single(new User().Roles)));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
     public void RoundTrip_DerivedAndImmutableTypes_ReadBack(bool isGenerated)
     {
         Drawing drawing = new([new Circle(2)]) { Title = "t", Pair = new(1, 2) };
@@ -47,6 +61,13 @@ public sealed partial class RoundTripContractsTests
         AssertRefused(new Undo(), "Undo.Steps");
         AssertRefused(new Page(1), "Page.Number");
         AssertRefused(new Views(), "Views.Items");
+        AssertRefused(new Unreadable.Gross(), "Gross.Price");
+        AssertRefused(new Unreadable.Ledger<int>(), ".IsEmpty");
+        AssertRefused(new Unreadable.Index(), "Index.Items");
+        AssertRefused(new Unreadable.Iterator(), "Iterator.Items");
+        AssertRefused(new Unreadable.View(), "View.Items");
+        AssertRefused(new Unreadable.Results(), "Results");
+        AssertRefused<Entity>(new Account(), "Account.Balance");
 
         void AssertRefused<T>(T value, string named) =>
             Assert.Contains(
@@ -111,5 +132,14 @@ public sealed partial class RoundTripContractsTests
     [JsonSerializable(typeof(Dictionary<string, Wallet[]>))]
     [JsonSerializable(typeof(Undo))]
     [JsonSerializable(typeof(Views))]
+    [JsonSerializable(typeof(Entity))]
+    [JsonSerializable(typeof(Invoice))]
+    [JsonSerializable(typeof(User))]
+    [JsonSerializable(typeof(Unreadable.Gross))]
+    [JsonSerializable(typeof(Unreadable.Ledger<int>))]
+    [JsonSerializable(typeof(Unreadable.Index))]
+    [JsonSerializable(typeof(Unreadable.Iterator))]
+    [JsonSerializable(typeof(Unreadable.View))]
+    [JsonSerializable(typeof(Unreadable.Results))]
     internal sealed partial class StoredJson : JsonSerializerContext;
 }
