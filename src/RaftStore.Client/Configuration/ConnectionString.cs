@@ -71,7 +71,8 @@ internal static partial class ConnectionString
         bool? isTls = Flag("Tls");
         if (parts.TryGetValue("Endpoints", out string? endpoints))
         {
-            string scheme = (isTls ?? options.UsesTls) ? "https" : "http";
+            bool hasHttps = endpoints.Contains("https://", StringComparison.OrdinalIgnoreCase);
+            string scheme = (isTls ?? (options.UsesTls || hasHttps)) ? "https" : "http";
             options.Endpoints =
             [
                 .. endpoints

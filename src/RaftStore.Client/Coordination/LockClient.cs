@@ -32,13 +32,19 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
         TimeSpan startedAt = context.Now;
         TimeSpan Left() => wait - (context.Now - startedAt);
 
+        // After an error, the same request is sent again, so that the server returns the claim if it has created one.
+        ApiRequest? request = null;
         while (true)
         {
+            request ??= ClaimRequest(name, wait, options);
             try
             {
                 (HeldLease? claim, long token) = await keeper
-                    .CreateAsync(ClaimRequest(name, wait, options), options.Ttl, ReadClaim, cancellationToken)
+                    .CreateAsync(request, options.Ttl, ReadClaim, cancellationToken)
                     .ConfigureAwait(false);
+
+                // Use a new owner name for the next lock request, because the lease with the old name may still exist.
+                request = null;
                 if (
                     claim is not null
                     && await HoldAsync(name, claim, token, Left(), cancellationToken).ConfigureAwait(false) is { } held
@@ -64,13 +70,13 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
     }
 
     /// <summary>
-    /// Creates a lock request. The server recognizes a retry by its idempotency key, and returns the existing lease. A
-    /// retry without that key is safe too: it gets a claim of its own, and nobody renews the first one.
+    /// Creates a lock request with a unique owner name. The server recognizes a retry by the owner name, and returns
+    /// the existing lease.
     /// </summary>
     private static ApiRequest ClaimRequest(string name, TimeSpan wait, LockOptions options)
     {
-        // Containers may share a host name and a process id, and under rules version 19 two claims with one owner would
-        // share the lock. So the random part has 64 bits.
+        // Containers may share a host name and a process id, and two claims with one owner would share the lock. So the
+        // random part has 64 bits.
         string unique = $"{ClientRuntime.HostAndProcess}:{ClientRuntime.UniqueHex(digits: 16)}";
         string owner =
             options.Owner is { } label && label != ClientRuntime.HostAndProcess ? $"{label} ({unique})" : unique;

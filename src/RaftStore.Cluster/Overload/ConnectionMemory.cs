@@ -66,9 +66,6 @@ internal sealed class ConnectionMemory
         (_transfers.Bytes > 0 && _budget.Transfers.UsedBytes > _budget.Transfers.CapacityBytes)
         || _budget.Clients.Find(Client)?.EvictedBytes > _budget.Transfers.CapacityBytes / 4;
 
-    /// <inheritdoc cref="MemoryBudget.MakeRoomFor"/>
-    public Action<long>? MakeRoomFor => _budget.MakeRoomFor;
-
     public Supervisor Supervisor => _budget.Clients.Supervisor;
 
     /// <summary>The size of the streams that the connection has opened lately. It halves every five seconds.</summary>

@@ -63,26 +63,15 @@ internal sealed class RequestMemory : IDisposable
     /// <summary>The error to respond with if the body has stalled; otherwise null.</summary>
     public Problem? Stall { get; private set; }
 
-    /// <summary>Raises the request's memory to what a message needs, if there is room now.</summary>
-    /// <param name="partBytes">The objects that the message is decoded into.</param>
-    public bool TryHold(long messageBytes, long partBytes = 0) =>
-        _permit.TryGrowTo(Math.Max(PriceOf(messageBytes), messageBytes + partBytes), mayEvict: true);
+    /// <summary>Raises the request's memory to the given size, if there is room now.</summary>
+    public bool TryHold(long bytes) => _permit.TryGrowTo(bytes, mayEvict: true);
 
     /// <summary>
-    /// Raises the request's memory to what a message needs. Only a request without memory waits, so that requests never
-    /// wait for each other.
+    /// Raises the request's memory to the given size. Only a request without memory waits, so that requests never wait
+    /// for each other.
     /// </summary>
-    public async ValueTask<bool> HoldAsync(long messageBytes)
-    {
-        if (_permit.Bytes > 0)
-        {
-            return TryHold(messageBytes);
-        }
-
-        bool isHeld = await _permit.GrowToAsync(PriceOf(messageBytes), MaxWait, _context.RequestAborted);
-        _connection.MakeRoomFor?.Invoke(isHeld ? messageBytes : 0);
-        return isHeld;
-    }
+    public ValueTask<bool> HoldAsync(long bytes) =>
+        _permit.Bytes > 0 ? new(TryHold(bytes)) : _permit.GrowToAsync(bytes, MaxWait, _context.RequestAborted);
 
     /// <summary>Begins a wait for more of the body. Call <see cref="EndRead"/> afterwards.</summary>
     /// <param name="arrivedBytes">The length of the body so far.</param>
@@ -110,12 +99,6 @@ internal sealed class RequestMemory : IDisposable
         _nextStepBytes = 0;
         _permit.Dispose();
     }
-
-    /// <summary>
-    /// A message pays for its copies. If they exceed the largest permit, it takes that, and so is nearly alone.
-    /// </summary>
-    private long PriceOf(long messageBytes) =>
-        Math.Max(messageBytes, Math.Min(messageBytes * MemoryBudget.WriteCopies, _connection.MaxPermitBytes));
 
     /// <summary>
     /// Runs on a timer, so it must not touch the request. Kestrel's reader throws once its client has left, and later

@@ -13,7 +13,7 @@ internal static class TtlWarning
 {
     private const int KeysShown = 10;
 
-    /// <summary>Names the keys that have a lease. A failed request only costs the warning.</summary>
+    /// <summary>Names the keys that have a lease, or says that it could not look.</summary>
     /// <param name="range">A range that holds all the keys.</param>
     /// <param name="revision">The revision before the write; null if the write is still to come.</param>
     /// <param name="keys">The keys that are written without a TTL or a lease.</param>
@@ -50,6 +50,7 @@ internal static class TtlWarning
         catch (Exception e) when (e is RaftStoreException or OperationCanceledException)
         {
             // The account may lack the permission to read, and the outcome of the write must still be reported.
+            session.Note("warning: could not check whether this write ends a TTL");
         }
     }
 

@@ -8,6 +8,7 @@ internal static partial class ChildProcess
 {
     public const int KillSignal = 9;
 
+    private const int OrphanPollMs = 50;
     private const int BrokenPipeSignal = 13;
     private const int AlarmSignal = 14;
     private const int TerminateSignal = 15;
@@ -57,22 +58,28 @@ internal static partial class ChildProcess
             using CancellationTokenSource terminated = new();
             using var listening = PosixSignalRegistration.Create(PosixSignal.SIGTERM, _ => terminated.Cancel());
             using Process process = Start(start);
-            int id = process.Id;
-            using IDisposable? reaping = orphans?.StartReaping(id);
+            using IDisposable? reaping = orphans?.StartReaping(process.Id);
             using CancellationTokenRegistration forwarding = terminated.Token.Register(() =>
-                SignalTree(id, orphans, TerminateSignal)
+                SignalTree(process, orphans, TerminateSignal)
             );
             using var end = CancellationTokenSource.CreateLinkedTokenSource(lost);
             using CancellationTokenRegistration grace = interrupted.Register(() =>
                 end.CancelAfter(InterruptGracePeriod)
             );
             await process.WaitForExitAsync(end.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            if (!process.HasExited)
+
+            // A shell ends at once on SIGTERM. Its jobs may still clean up, and need the lock for that.
+            while (terminated.IsCancellationRequested && !end.IsCancellationRequested && orphans?.Reap() is [_, ..])
+            {
+                await Task.Delay(OrphanPollMs, CancellationToken.None);
+            }
+
+            if (end.IsCancellationRequested)
             {
                 // Kill reads all of /proc for each descendant, which can take seconds. Halt the processes first, so
                 // that none of them still works while the next client holds the lock. Unless kvctl adopts orphans, the
                 // processes must stay alive for Kill to find their children.
-                SignalTree(id, orphans, orphans is null ? StopSignal : KillSignal);
+                SignalTree(process, orphans, orphans is null ? StopSignal : KillSignal);
                 try
                 {
                     process.Kill(entireProcessTree: true);
@@ -115,7 +122,7 @@ internal static partial class ChildProcess
     /// Signals a process, and on Linux its present descendants and orphans too. They are found first, because a
     /// shell that ends would orphan them. Does nothing on Windows, which has no such signals.
     /// </summary>
-    private static void SignalTree(int root, Orphans? orphans, int signal)
+    private static void SignalTree(Process root, Orphans? orphans, int signal)
     {
         if (OperatingSystem.IsWindows())
         {
@@ -124,7 +131,14 @@ internal static partial class ChildProcess
 
         string[] directories = OperatingSystem.IsLinux() ? Directory.GetDirectories("/proc") : [];
         ILookup<string?, string> children = directories.ToLookup(ReadParentId);
-        Queue<int> left = new([root, .. orphans?.Find() ?? []]);
+        Queue<int> left = new(orphans?.Find() ?? []);
+
+        // The id of a process that has ended may be another's by now.
+        if (!root.HasExited)
+        {
+            left.Enqueue(root.Id);
+        }
+
         while (left.TryDequeue(out int id))
         {
             _ = Signal(id, signal);

@@ -122,7 +122,7 @@ internal sealed class GlobalOptions
 
     /// <summary>
     /// Selects the cluster. The endpoints come from the command line, or else from KVCTL_ENDPOINTS, or else from the
-    /// current saved context. TLS files make https the scheme of the endpoints that have none.
+    /// current saved context. Endpoints without a scheme use https if there are TLS files, or another one does.
     /// </summary>
     public TargetCluster Target(ParseResult parsed, CommandIo io)
     {
@@ -145,9 +145,10 @@ internal sealed class GlobalOptions
             text = context?.Endpoints;
         }
 
-        bool hasTlsFiles =
-            (CaFile(parsed, io) ?? context?.CaFile ?? Path(parsed, io, _certificate, "KVCTL_CERT")) is not null;
-        List<Uri> endpoints = ParseEndpoints(source, text ?? DefaultEndpoints, hasTlsFiles ? "https://" : "http://");
+        bool usesTls =
+            (CaFile(parsed, io) ?? context?.CaFile ?? Path(parsed, io, _certificate, "KVCTL_CERT")) is not null
+            || text?.Contains("https://", StringComparison.OrdinalIgnoreCase) == true;
+        List<Uri> endpoints = ParseEndpoints(source, text ?? DefaultEndpoints, usesTls ? "https://" : "http://");
         if (
             (parsed.GetValue(_caFile) ?? parsed.GetValue(_certificate)) is not null
             && endpoints.Any(endpoint => endpoint.Scheme == "http")

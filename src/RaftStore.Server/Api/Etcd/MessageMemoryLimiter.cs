@@ -139,7 +139,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
             throw EtcdErrors.Of(TooManyParts);
         }
 
-        body.Hold(message.Length, partBytes);
+        body.Hold(message.Length + partBytes);
     }
 
     /// <summary>
@@ -150,11 +150,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
     public Problem? HoldDecoding(HttpContext context, ReadOnlySpan<byte> json)
     {
         long bytes = (long)json.Count((byte)'{') * PartBytes;
-        if (
-            bytes <= FreeBytes
-            || ApiRequest.Of(context).IsPublic
-            || new RequestMemory(context).TryHold(messageBytes: 0, bytes)
-        )
+        if (bytes <= FreeBytes || ApiRequest.Of(context).IsPublic || new RequestMemory(context).TryHold(bytes))
         {
             return null;
         }
@@ -342,13 +338,12 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
 
         public void Dispose() => publicDeadline?.Dispose();
 
-        /// <summary>Raises the request's memory to what a message and its decoded objects need.</summary>
+        /// <summary>Raises the request's memory to the given number of bytes.</summary>
         /// <exception cref="RpcException">
         /// That does not fit into the memory budget now, or is too much for an unauthenticated caller.
         /// </exception>
-        public void Hold(long messageBytes, long partBytes = 0)
+        public void Hold(long bytes)
         {
-            long bytes = messageBytes + partBytes;
             if (bytes > MaxPublicBytes && publicDeadline is not null)
             {
                 throw EtcdErrors.Of(TooLongForPublic);
@@ -357,7 +352,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
             if (bytes > FreeBytes && publicDeadline is null)
             {
                 _memory ??= new(context);
-                if (!_memory.TryHold(messageBytes, partBytes))
+                if (!_memory.TryHold(bytes))
                 {
                     throw EtcdErrors.TooManyRequests(RequestMemory.NoMemory);
                 }

@@ -6,6 +6,7 @@ public sealed class OptionsTests
     [InlineData("http://a:1, http://b:2/", "http://a:1,http://b:2")]
     [InlineData("a,[::1],b:2;", "http://a:7400,http://[::1]:7400,http://b:2")]
     [InlineData("tls=true; endpoints = a", "https://a:7400")]
+    [InlineData("a:1,https://b:1", "https://a:1,https://b:1")]
     [InlineData("a:1;User=ada;Password=hunter2", "http://a:1;User=ada;Password=***")]
     public void Parse_ValidString_IsShownWithoutSecrets(string text, string shown) =>
         Assert.Equal(shown, RaftStoreClientOptions.Parse(text).ToString());

@@ -8,6 +8,7 @@ namespace RaftStore.Kvctl.Tests.Keys;
 public sealed class DataCommandTests
 {
     private const string Written = """{"revision":7,"version":3}""";
+    private const string Created = """{"revision":7,"version":1}""";
 
     [Fact]
     public async Task Incr_NegativeAmountAndTtl_SendsThemAndPrintsTheSum()
@@ -102,11 +103,11 @@ public sealed class DataCommandTests
     [Fact]
     public async Task Put_Argument_IsWritten()
     {
-        using var server = new ScriptedServer(Reply.Json(200, Written));
+        using var server = new ScriptedServer(Reply.Json(200, Created));
 
         Shell.Ran ran = await Shell.RunAsync(server, "put", "greeting", "hello");
 
-        ran.AssertExit(0, "revision 7, version 3\n", "");
+        ran.AssertExit(0, "revision 7, version 1\n", "");
         Assert.Equal(
             ("PUT", "/v1/kv/greeting", "hello"),
             (server.Requests[0].Method, server.Requests[0].Target, server.Requests[0].BodyText)
@@ -323,7 +324,7 @@ public sealed class DataCommandTests
     {
         string path = Path.GetTempFileName();
         await File.WriteAllBytesAsync(path, [1, 0, 255]);
-        using var server = new ScriptedServer(Reply.Json(200, Written));
+        using var server = new ScriptedServer(Reply.Json(200, Created));
 
         Shell.Ran ran = await Shell.RunAsync(server, "put", "k", "--file", path);
         Shell.Ran mistaken = await Shell.RunAsync(server, "set", "k", "@" + path);

@@ -69,7 +69,7 @@ public sealed class TtlWarningTests(ImportStore store) : IClassFixture<ImportSto
     }
 
     [Fact]
-    public async Task Put_AccountMayOnlyWrite_Succeeds()
+    public async Task Put_AccountMayOnlyWrite_SucceedsAndSaysThatItCouldNotCheck()
     {
         using ScriptedServer server = new(request =>
             request.Method == "PUT"
@@ -77,6 +77,10 @@ public sealed class TtlWarningTests(ImportStore store) : IClassFixture<ImportSto
                 : Reply.Problem(403, "forbidden", "not-applied")
         );
 
-        (await Shell.RunAsync(server, "put", "k", "v")).AssertExit(0, "revision 3, version 2\n", "");
+        (await Shell.RunAsync(server, "put", "k", "v")).AssertExit(
+            0,
+            "revision 3, version 2\n",
+            "kvctl: warning: could not check whether this write ends a TTL\n"
+        );
     }
 }

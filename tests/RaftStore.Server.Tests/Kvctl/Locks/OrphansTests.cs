@@ -64,6 +64,17 @@ public sealed class OrphansTests : IDisposable
     }
 
     [Fact]
+    public async Task Lock_Terminated_IsKeptWhileAnOrphanCleansUp()
+    {
+        (_, string said) = await LockAsync(
+            "(trap 'sleep 1; touch clean; exit' TERM; kill $PPID; while :; do sleep 0.1; done) >/dev/null 2>&1 & wait"
+        );
+
+        Assert.True(File.Exists(_directory.PathOf("clean")));
+        Assert.DoesNotContain("run on", said);
+    }
+
+    [Fact]
     public async Task Lock_CommandLeavesADaemon_NamesItAndLetsItRun()
     {
         (int code, string said) = await LockAsync(

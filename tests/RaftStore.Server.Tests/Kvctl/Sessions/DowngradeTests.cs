@@ -37,6 +37,18 @@ public sealed class DowngradeTests : IDisposable
         ran.AssertReports(4, "TLS");
     }
 
+    [Fact]
+    public async Task Endpoint_WithoutASchemeBesideHttps_IsHttps()
+    {
+        using PlainServer server = new();
+
+        Shell.Ran ran = await RunAsync(
+            $"get k --user root --endpoints {server.Authority},https://127.0.0.1:{Ports.Next()}"
+        );
+
+        ran.AssertReports(4, "TLS");
+    }
+
     [Theory]
     [InlineData("--cacert", "get k")]
     [InlineData("KVCTL_CACERT", "get k --user root")]

@@ -38,22 +38,6 @@ public sealed class RequestMemoryTests
         Assert.Equal(survives ? null : ProblemType.RequestTimeout, (await reading)?.Type);
     }
 
-    [Theory]
-    [InlineData(BodyBytes, 4 * BodyBytes)]
-    [InlineData(2_000_000, 5_000_000)]
-    public async Task Message_BeforeItIsCopied_PaysForTheCopiesAndMakesRoom(long messageBytes, long priceBytes)
-    {
-        _budget.Transfers.Resize(capacityBytes: 5_000_000);
-        List<long> announced = [];
-        _budget.MakeRoomFor = announced.Add;
-        using RequestMemory memory = new(new ManualRequest(_budget).Context);
-
-        Assert.True(await memory.HoldAsync(messageBytes));
-
-        Assert.Equal(priceBytes, _budget.Transfers.UsedBytes);
-        Assert.Equal([messageBytes], announced);
-    }
-
     // Defect: the timer threw, which ended the process. Anybody could cause that with half-sent logins.
     [Fact]
     public async Task Value_AbortedJustBeforeItsTimeout_EndsOnlyItsRequest()
@@ -125,7 +109,7 @@ public sealed class RequestMemoryTests
         await request.SendAsync(5000, isLast: true);
 
         Assert.Null(await reading);
-        Assert.Equal(MemoryBudget.WriteCopies * heldBytes, _budget.Transfers.UsedBytes);
+        Assert.Equal(heldBytes, _budget.Transfers.UsedBytes);
         request.End();
         Assert.Equal(0, _budget.Transfers.UsedBytes);
     }

@@ -152,7 +152,7 @@ public sealed class FairQueuingTests
         long heldBytes = memory.ReservedBytes(MemoryUse.Request);
         release();
 
-        Assert.Equal(MemoryBudget.WriteCopies * 100_002, heldBytes);
+        Assert.Equal(100_002, heldBytes);
         Assert.Equal((HttpStatusCode.OK, HttpStatusCode.OK), ((await write).StatusCode, (await list).StatusCode));
         await Eventually.HoldsAsync("the memory is released", () => memory.UsedBytes == 0);
     }

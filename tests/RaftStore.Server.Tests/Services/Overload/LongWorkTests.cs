@@ -3,7 +3,6 @@ using System.Text;
 using Grpc.Core;
 using RaftStore.Cluster.Overload;
 using RaftStore.Etcd;
-using RaftStore.Server.Tests.Support;
 using RaftStore.Simulation;
 using RaftStore.Simulation.Http;
 using static RaftStore.Server.Tests.Support.Budgets;
@@ -25,9 +24,6 @@ public sealed class LongWorkTests
     private const int CostPerCompare = Keys * 10 * (1 + OperandKiB);
 
     private const int OperandKiB = 9;
-
-    /// <summary>With this much memory for requests, only their work limits them.</summary>
-    private const long AmpleBytes = 64 << 20;
 
     /// <summary>The lease of all keys of <see cref="FillAsync"/>.</summary>
     private const long LargeLease = 7;
@@ -141,7 +137,6 @@ public sealed class LongWorkTests
         {
             GrpcCaller etcd = cluster.Grpc();
             await FillAsync(etcd);
-            cluster.Nodes[0].Host!.Budget.Transfers.Resize(AmpleBytes);
             TxnRequest costly = Comparing(times: CostPerSecond / CostPerCompare);
 
             Exception?[] failures = await Task.WhenAll(
@@ -168,7 +163,6 @@ public sealed class LongWorkTests
             GrpcCaller etcd = cluster.Grpc(cluster.Nodes[0]);
             await FillAsync(etcd);
             ClientLoad load = await OwnLoadAsync(cluster);
-            cluster.Nodes[0].Host!.Budget.Transfers.Resize(AmpleBytes);
             cluster.Isolate(cluster.Nodes[0]);
 
             Task both = Task.WhenAll(
