@@ -43,7 +43,7 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
                     .CreateAsync(request, options.Ttl, ReadClaim, cancellationToken)
                     .ConfigureAwait(false);
 
-                // Use a new owner name for the next lock request, because the lease with the old name may still exist.
+                // The next lock request is no retry of this one.
                 request = null;
                 if (
                     claim is not null
@@ -70,13 +70,13 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
     }
 
     /// <summary>
-    /// Creates a lock request with a unique owner name. The server recognizes a retry by the owner name, and returns
-    /// the existing lease.
+    /// Creates a lock request. The server recognizes a retry by its idempotency key, and returns the existing lease. A
+    /// retry with another key is safe too: it gets a claim of its own, and nobody renews the first one.
     /// </summary>
-    private static ApiRequest ClaimRequest(string name, TimeSpan wait, LockOptions options)
+    private ApiRequest ClaimRequest(string name, TimeSpan wait, LockOptions options)
     {
-        // Containers may share a host name and a process id, and two claims with one owner would share the lock. So the
-        // random part has 64 bits.
+        // Containers may share a host name and a process id, and under rules version 19 two claims with one owner would
+        // share the lock. So the random part has 64 bits.
         string unique = $"{ClientRuntime.HostAndProcess}:{ClientRuntime.UniqueHex(digits: 16)}";
         string owner =
             options.Owner is { } label && label != ClientRuntime.HostAndProcess ? $"{label} ({unique})" : unique;
@@ -94,7 +94,10 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
         ApiRequest request = ApiRequest
             .Write(HttpMethod.Post, Target(name), "lock")
             .WithJson(body, ApiJson.Default.AcquireLockRequest);
-        return request with { IsRepeatable = true, UsesSession = true };
+
+        // Even a client without a session needs a key, or a retry would wait behind its own first attempt.
+        string? key = context.Options.ExactlyOnce ? null : FreshKey.Create();
+        return request with { IsRepeatable = true, UsesSession = true, IdempotencyKey = key };
     }
 
     private static string Target(string name) =>

@@ -19,7 +19,6 @@ public sealed class LockIndex
 
     internal static readonly LockIndex Empty = new(
         ImmutableSortedSet<LockClaim>.Empty.WithComparer(Comparer<LockClaim>.Create(CompareByArrival)),
-        ImmutableSortedSet<LockClaim>.Empty.WithComparer(Comparer<LockClaim>.Create(CompareByOwner)),
         memoryBytes: 0
     );
 
@@ -30,13 +29,9 @@ public sealed class LockIndex
 
     private readonly ImmutableSortedSet<LockClaim> _claims;
 
-    /// <summary>The claims that have an owner, sorted by owner and then by lock.</summary>
-    private readonly ImmutableSortedSet<LockClaim> _owned;
-
-    private LockIndex(ImmutableSortedSet<LockClaim> claims, ImmutableSortedSet<LockClaim> owned, long memoryBytes)
+    private LockIndex(ImmutableSortedSet<LockClaim> claims, long memoryBytes)
     {
         _claims = claims;
-        _owned = owned;
         MemoryBytes = memoryBytes;
     }
 
@@ -86,35 +81,21 @@ public sealed class LockIndex
     }
 
     /// <summary>An owner's claim on a lock, for rules version 19; null if there is none, or if it is empty.</summary>
-    internal LockClaim? FindOwned(ReadOnlySpan<byte> name, string owner)
-    {
-        int position = ~_owned.IndexOf(Probe(name, long.MinValue) with { Owner = owner });
-        if (position == _owned.Count)
-        {
-            return null;
-        }
-
-        LockClaim next = _owned[position];
-        return next.Owner == owner && next.Name.Span.SequenceEqual(name) ? next : null;
-    }
+    internal LockClaim? FindOwned(ReadOnlySpan<byte> name, string owner) =>
+        Enumerable
+            .Range(StartOf(name), owner.Length > 0 ? QueueLength(name) : 0)
+            .Select(position => _claims[position])
+            .FirstOrDefault(claim => claim.Owner == owner);
 
     /// <summary>Returns a copy with a claim that the index does not have yet.</summary>
-    internal LockIndex Add(LockClaim claim)
-    {
-        ImmutableSortedSet<LockClaim> owned = string.IsNullOrEmpty(claim.Owner) ? _owned : _owned.Add(claim);
-        return new LockIndex(_claims.Add(claim), owned, MemoryBytes + claim.Key.Length + OverheadBytes);
-    }
+    internal LockIndex Add(LockClaim claim) => new(_claims.Add(claim), MemoryBytes + claim.Key.Length + OverheadBytes);
 
     /// <summary>Returns a copy without a claim that the index has. The claim's owner need not be known.</summary>
     internal LockIndex Remove(LockClaim claim)
     {
         LockClaim? stored = Find(claim);
         KvInvariant.Check(stored is not null, "a lock's key was not in the index");
-        return new LockIndex(
-            _claims.Remove(stored),
-            _owned.Remove(stored),
-            MemoryBytes - claim.Key.Length - OverheadBytes
-        );
+        return new LockIndex(_claims.Remove(stored), MemoryBytes - claim.Key.Length - OverheadBytes);
     }
 
     /// <summary>
@@ -123,12 +104,6 @@ public sealed class LockIndex
     /// </summary>
     private static LockClaim Probe(ReadOnlySpan<byte> name, long token) =>
         new(LockClaim.KeyOf(name, lease: 0), Lease: 0, token, ModRevision: 0);
-
-    private static int CompareByOwner(LockClaim left, LockClaim right)
-    {
-        int byOwner = string.CompareOrdinal(left.Owner, right.Owner);
-        return byOwner != 0 ? byOwner : CompareByArrival(left, right);
-    }
 
     private static int CompareByArrival(LockClaim left, LockClaim right)
     {

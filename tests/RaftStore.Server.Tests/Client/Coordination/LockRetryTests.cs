@@ -36,29 +36,26 @@ public sealed class LockRetryTests
             Assert.False(rival.IsCompleted);
         });
 
-    // Without a session, the client repeats only its owner, as that of 1.0.0-rc.2 does after a call has timed out.
+    // Without a session, the client of 1.0.0-rc.2 sends no key, and repeats only its owner.
     [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public void Client_LosesThreeResponses_GetsTheLockAloneWithinOneTtl(bool hasSession) =>
+    [InlineData(true, true)]
+    [InlineData(false, true)]
+    [InlineData(false, false)]
+    public void Client_LosesThreeResponses_GetsTheLockAloneWithinOneTtl(bool hasSession, bool sendsKey) =>
         SimulatedCluster.Run(nodes: 3, async cluster =>
         {
             await using RaftStoreClient client = cluster.Client(options =>
             {
                 options.ExactlyOnce = hasSession;
                 Func<SocketsHttpHandler, HttpMessageHandler> connect = options.ConfigureHandler!;
-                options.ConfigureHandler = sockets => new ResponseDropper(connect(sockets), count: 3);
+                options.ConfigureHandler = sockets => new ResponseDropper(connect(sockets), count: 3, sendsKey);
             });
             DateTimeOffset start = cluster.TimeOfDay;
 
             await using ILockHandle held = await client.Locks.AcquireAsync("job", new LockOptions { Ttl = Ttl });
 
             TimeSpan slack = TimeSpan.FromSeconds(2);
-            Assert.InRange(
-                cluster.TimeOfDay - start,
-                hasSession ? TimeSpan.Zero : Ttl,
-                hasSession ? slack : Ttl + slack
-            );
+            Assert.InRange(cluster.TimeOfDay - start, sendsKey ? TimeSpan.Zero : Ttl, sendsKey ? slack : Ttl + slack);
             using HttpClient http = cluster.Http();
             LockInfo seen = (await http.GetFromJsonAsync<LockInfo>("/v1/locks/job"))!;
             Assert.Equal((held.Fence.Token, held.Lease, 0), (seen.Token, seen.Lease, seen.Waiting));
@@ -78,7 +75,7 @@ public sealed class LockRetryTests
     }
 
     /// <summary>Loses the responses to the first lock requests, after the cluster has applied them.</summary>
-    private sealed class ResponseDropper(HttpMessageHandler inner, int count) : DelegatingHandler(inner)
+    private sealed class ResponseDropper(HttpMessageHandler inner, int count, bool sendsKey) : DelegatingHandler(inner)
     {
         private int _dropped;
 
@@ -87,6 +84,11 @@ public sealed class LockRetryTests
             CancellationToken cancellationToken
         )
         {
+            if (!sendsKey)
+            {
+                request.Headers.Remove("Idempotency-Key");
+            }
+
             HttpResponseMessage response = await base.SendAsync(request, cancellationToken);
             bool isLockRequest =
                 request.Method == HttpMethod.Post && request.RequestUri!.AbsolutePath == "/v1/locks/job";
