@@ -2,6 +2,7 @@ using System.Formats.Asn1;
 using System.Numerics;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using System.Text.RegularExpressions;
 
 namespace RaftStore.Cluster.Tls;
 
@@ -61,8 +62,10 @@ internal sealed record RevocationList(
     {
         List<RevocationList> lists = [];
         ReadOnlySpan<char> rest = pem;
+        string outside = "";
         while (PemEncoding.TryFind(rest, out PemFields fields))
         {
+            outside += rest[..fields.Location.Start].ToString();
             if (rest[fields.Label] is Label)
             {
                 lists.Add(Decode(Convert.FromBase64String(rest[fields.Base64Data].ToString())));
@@ -78,11 +81,12 @@ internal sealed record RevocationList(
             throw new CryptographicException($"A list in it is incomplete, or is no {Label}");
         }
 
-        // TryFind skips a list in DER too. Each has the tag of an object identifier, which no text has.
-        if (lists.Count == 0 || pem.Contains('\x06'))
+        // TryFind also skips a list in DER, which has the tag of an object identifier, and one in bare base64, as cfssl
+        // prints it. Comments and OpenSSL's descriptions have neither.
+        if (lists.Count == 0 || Regex.IsMatch(outside + rest.ToString(), @"\x06|MI[\w+/]{60}"))
         {
             throw new CryptographicException(
-                "It must hold lists in PEM format. Convert one in DER with 'openssl crl -inform DER -in FILE'"
+                "It must hold lists in PEM format. Convert one in DER with 'openssl crl -inform DER -in FILE', and decode one in base64 first"
             );
         }
 

@@ -130,6 +130,18 @@ public sealed class RevocationFileTests : IDisposable
         Assert.Contains("expired", file.Problem);
     }
 
+    // That is how cfssl prints a list.
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void File_WithAListInBareBase64BesideOneInPem_IsRefused(bool isFirst)
+    {
+        string bare = OfOpenSsl[PemEncoding.Find(OfOpenSsl).Base64Data];
+        File.WriteAllText(ListFile, isFirst ? $"{bare}\n{OfOpenSsl}" : $"{OfOpenSsl}\n{bare}");
+
+        Assert.Contains("base64", RevocationFile.FindObstacle(ListFile));
+    }
+
     [Fact]
     public void File_WithAListInDerAfterOneInPem_IsRefused()
     {
