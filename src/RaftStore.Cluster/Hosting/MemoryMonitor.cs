@@ -42,6 +42,9 @@ internal sealed class MemoryMonitor : IDisposable
     /// </summary>
     private const int LowMemoryWaitMs = 1000;
 
+    /// <summary>How often a write is copied: into operations, a command, a log entry and the store.</summary>
+    private const int WriteCopies = 4;
+
     private readonly Replica _replica;
     private readonly MemoryBudget _budget;
     private readonly IProcessTuning? _tuning;
@@ -100,7 +103,7 @@ internal sealed class MemoryMonitor : IDisposable
     /// </summary>
     public void MakeRoomFor(long messageBytes)
     {
-        long copyBytes = messageBytes * MemoryBudget.WriteCopies;
+        long copyBytes = messageBytes * WriteCopies;
         if (
             messageBytes > MemoryBudget.FreeBytes
             && Interlocked.Add(ref _arrivedBytes, copyBytes) >= MarginBytes(_budget)

@@ -6,11 +6,6 @@ internal sealed class MemoryBudget
     /// <summary>A message up to this size needs no permit, so that short requests take no lock.</summary>
     public const int FreeBytes = 4 << 10;
 
-    /// <summary>
-    /// How often a write is in memory at once: as it was received, as operations, as a command, and as a log entry.
-    /// </summary>
-    public const int WriteCopies = 4;
-
     /// <summary>The shares follow the store's size in steps of this fraction of the total.</summary>
     private const int StoreSteps = 128;
 

@@ -109,7 +109,7 @@ internal static class BodyReader
             Advance(reader, read.Buffer.End, read.Buffer.End);
             if (refused is not null || read.IsCompleted)
             {
-                return refused;
+                return refused ?? await RequestMemory.WaitToCopyAsync(context, length);
             }
 
             try

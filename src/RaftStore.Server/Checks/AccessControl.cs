@@ -15,6 +15,7 @@ internal sealed class AccessControl(
     Authorizer permissions,
     RequestRateLimiter limits,
     FairQueuing fairness,
+    CopyLimiter copies,
     AuditLog? log = null
 )
 {
@@ -34,6 +35,7 @@ internal sealed class AccessControl(
 
         request.Identify(caller, permissions);
         request.Fairness = fairness;
+        request.Copies = copies;
 
         // On an unmetered endpoint, only a failed login is audited.
         if (log is null || (request.Policy.IsUnmetered && caller.Claimed is null))

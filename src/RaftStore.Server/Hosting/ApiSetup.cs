@@ -15,6 +15,7 @@ using RaftStore.Server.Overload;
 using RaftStore.Server.Requests;
 using RaftStore.Server.Responses;
 using RaftStore.Server.Telemetry;
+using RaftStore.Services.Overload;
 
 namespace RaftStore.Server.Hosting;
 
@@ -47,6 +48,7 @@ internal static class ApiSetup
             .AddSingleton<RequestScope>()
             .AddSingleton<RequestValidator>()
             .AddSingleton<NodeStateGuard>()
+            .AddSingleton<CopyLimiter>()
             .AddSingleton<AccessControl>();
         services.AddSingleton<CommonHeaders>().AddSingleton<RequestAuthenticator>();
         services.AddSingleton<RequestTelemetry>().AddSingleton<InternalErrorReporter>();

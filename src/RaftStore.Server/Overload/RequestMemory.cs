@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using RaftStore.Cluster.Overload;
 using RaftStore.Server.Requests;
+using RaftStore.Services.Overload;
 
 namespace RaftStore.Server.Overload;
 
@@ -72,6 +73,31 @@ internal sealed class RequestMemory : IDisposable
     /// </summary>
     public ValueTask<bool> HoldAsync(long bytes) =>
         _permit.Bytes > 0 ? new(TryHold(bytes)) : _permit.GrowToAsync(bytes, MaxWait, _context.RequestAborted);
+
+    /// <summary>
+    /// Waits for room to copy a complete message, and keeps it until the response begins. A request that may wait for a
+    /// lock takes none, because it would keep it for too long.
+    /// </summary>
+    /// <returns>Null, or the error to respond with.</returns>
+    public static async ValueTask<Problem?> WaitToCopyAsync(HttpContext context, long messageBytes)
+    {
+        if (
+            messageBytes < CopyLimiter.UnitBytes
+            || ApiRequest.Of(context) is not { Copies: { } copies, Policy.IsLongRunning: false }
+        )
+        {
+            return null;
+        }
+
+        if (await copies.EnterAsync(messageBytes) is not { } room)
+        {
+            return NoMemory;
+        }
+
+        context.Response.RegisterForDispose(room);
+        context.Response.OnStarting(async () => room.Dispose());
+        return null;
+    }
 
     /// <summary>Begins a wait for more of the body. Call <see cref="EndRead"/> afterwards.</summary>
     /// <param name="arrivedBytes">The length of the body so far.</param>

@@ -39,6 +39,9 @@ internal sealed record ApiRequest(RequestTarget Target, EndpointPolicy Policy)
     /// </summary>
     public FairQueuing? Fairness { get; set; }
 
+    /// <summary>Null until the request has passed its checks.</summary>
+    public CopyLimiter? Copies { get; set; }
+
     /// <summary>The idempotency key and the fence from the headers; null if there are none.</summary>
     public WriteGuard? Guard { get; set; }
 

@@ -74,6 +74,8 @@ internal static class EtcdErrors
     public static RpcException CredentialEnded() =>
         Of(StatusCode.Unavailable, "the credential of this stream has ended; log in again");
 
+    public static RpcException ReadTooSlow() => Of(StatusCode.Unavailable, "the keys changed too much during the read");
+
     /// <summary>
     /// etcd 3.6 changed the code of this error. A client tries another member only if it gets the code of its own
     /// version.

@@ -45,24 +45,18 @@ internal sealed class KvService(
     public int MaxValueBytes => Math.Min(View?.Limits.MaxValueBytes ?? int.MaxValue, MaxValueBytesInMemory);
 
     /// <summary>
-    /// The longest value whose copies fit beside a full store on the smallest voter, whatever the settings allow: a
-    /// sixth of that voter's quota, which makes 16 MiB for a budget of 256 MiB.
+    /// The longest value whose copies fit beside the store on the smallest voter, whatever the settings allow: a twelfth
+    /// of that voter's quota, and a sixth of what is free. <c>LargeWriteTests</c> checks the full store.
     /// </summary>
     private int MaxValueBytesInMemory =>
-        (int)
-            Math.Clamp(
-                (View?.Limits.MemoryQuotaBytes ?? KvLimits.None) / 6,
-                TransactionBytes,
-                HardLimits.MaxValueBytes
-            );
+        View is { Limits.MemoryQuotaBytes: var quota, UsedBytes: var used }
+            ? (int)Math.Clamp((quota / 4) - (used / 6), TransactionBytes, HardLimits.MaxValueBytes)
+            : HardLimits.MaxValueBytes;
 
     private Replica Replica => host.StartedReplica;
 
     /// <summary>The latest state on this node; null while it loads a snapshot.</summary>
     private KvView? View => Replica.View;
-
-    /// <summary>The deadline of a call that begins now, in milliseconds on the node's clock.</summary>
-    private long DefaultDeadlineMs => host.Clock.NowMs + settings.RequestTimeoutMs;
 
     /// <summary>
     /// Waits until this node has caught up as far as the read requires, and returns the state to read from.
@@ -341,7 +335,7 @@ internal sealed class KvService(
 
         if (valueBytes <= HardLimits.MaxValueBytes)
         {
-            RefusalReason unsure = await Replica.ConfirmReadAsync(DefaultDeadlineMs);
+            RefusalReason unsure = await Replica.ConfirmReadAsync(host.DefaultDeadlineMs);
             if (unsure != RefusalReason.None)
             {
                 return OutcomeMapper.BeforeWrite(unsure);
@@ -678,7 +672,7 @@ internal sealed class KvService(
         new(
             ProblemType.ValueTooLarge,
             MaxValueBytes < View?.Limits.MaxValueBytes
-                ? $"The value is longer than {MaxValueBytes} bytes, which is what the smallest voter's memory allows (--max-memory)."
+                ? $"The value is longer than {MaxValueBytes} bytes, which is what fits beside the stored data (--max-memory)."
                 : $"The value is longer than {MaxValueBytes} bytes (the cluster's setting valueBytesMax)."
         );
 

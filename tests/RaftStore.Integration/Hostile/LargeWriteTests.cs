@@ -25,13 +25,13 @@ public sealed class LargeWriteTests(ITestOutputHelper output)
     [InlineData(171, 16, DefaultValueBytes)]
     [InlineData(342, 1, DefaultValueBytes)]
     [InlineData(342, 16, DefaultValueBytes)]
-    [InlineData(171, 16, 5 << 20)]
-    [InlineData(342, 16, 16 << 20)]
+    [InlineData(342, 16, 8 << 20)]
+    [InlineData(512, 16, 16 << 20)]
     public async Task LargestWrites_ForMinutes_EndNoNode(int limitMiB, int clients, int valueBytes)
     {
         using ConfinedCluster nodes = new(size: 3, limitMiB);
         await nodes.StartAsync();
-        await nodes.FillAsync(share: 0.6, new Random(1));
+        await nodes.FillAsync(share: 0.8, new Random(1));
         if (valueBytes > DefaultValueBytes)
         {
             using AccountClient root = nodes.ConnectAsRoot();

@@ -5,6 +5,7 @@ using RaftStore.Etcd;
 using RaftStore.Server.Overload;
 using RaftStore.Server.Requests;
 using RaftStore.Server.Responses;
+using RaftStore.Services.Overload;
 
 namespace RaftStore.Server.Api.Etcd;
 
@@ -49,10 +50,11 @@ internal sealed class UnaryGrpcHandler(
         EtcdInterceptor.NoteGrpcCall(context, request);
         CancellationToken aborted = context.RequestAborted;
         Deadline? deadline = null;
+        TRequest? message = null;
         try
         {
             deadline = StartDeadline(context);
-            TRequest message = await ReadAsync<TRequest>(context, request, deadline?.Token ?? default);
+            message = await ReadAsync<TRequest>(context, request, deadline?.Token ?? default);
             interceptor.Check(context, request, message);
             TResponse response = await method(EtcdCall.OfGrpc(context, request, deadline?.Token ?? aborted), message);
             bool isLong = await MessageMemoryLimiter.HoldAsync(context, response, isJson: false);
@@ -74,6 +76,11 @@ internal sealed class UnaryGrpcHandler(
         {
             // The stream is reset. A status would make the client log in and repeat a write that was applied.
             request.Problem = Authorizer.Refuse(denied.IsAuthenticated);
+        }
+        catch (Kv.RevisionCompactedException) when (message is RangeRequest { Revision: <= 0 })
+        {
+            // The request named no revision, so it succeeds if the client repeats it.
+            EtcdErrorFormat.WriteGrpc(context, EtcdErrors.ReadTooSlow());
         }
         catch (ObjectDisposedException) when (aborted.IsCancellationRequested)
         {
@@ -162,9 +169,11 @@ internal sealed class UnaryGrpcHandler(
         where T : class, new()
     {
         using MessageMemoryLimiter.MeteredRequestBody body = memory.Meter(context, request.IsPublic);
+        long copyBytes = 0;
         while (true)
         {
             ReadResult read = await body.ReadAsync(deadline);
+            SequencePosition consumed = read.Buffer.Start;
             try
             {
                 CheckLength(read);
@@ -172,12 +181,24 @@ internal sealed class UnaryGrpcHandler(
                 {
                     ReadOnlySequence<byte> message = Unframe(read.Buffer, context, body);
                     memory.HoldDecoding<T>(message, body);
-                    return EtcdMarshaller<T>.Decode(message);
+                    if (message.Length < CopyLimiter.UnitBytes || copyBytes > 0)
+                    {
+                        consumed = read.Buffer.End;
+                        return EtcdMarshaller<T>.Decode(message);
+                    }
+
+                    copyBytes = message.Length;
                 }
             }
             finally
             {
-                body.AdvanceTo(read.IsCompleted ? read.Buffer.End : read.Buffer.Start, read.Buffer.End);
+                body.AdvanceTo(consumed, read.Buffer.End);
+            }
+
+            // Only the end of a read opens the connection's window, so a long message waits between two reads.
+            if (await RequestMemory.WaitToCopyAsync(context, copyBytes) is { } refused)
+            {
+                throw EtcdErrors.TooManyRequests(refused);
             }
         }
     }

@@ -9,6 +9,7 @@ using RaftStore.Server.Overload;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
+using RaftStore.Services.Overload;
 
 namespace RaftStore.Server.Tests.Etcd;
 
@@ -115,6 +116,30 @@ public sealed class MessageMemoryLimiterTests
         );
     }
 
+    // Requests that waited with unread bodies would fill the connection's window, and nearly all would be refused.
+    [Fact]
+    public async Task Puts_LongAndManyOnOneConnection_TakeTurns()
+    {
+        await using TestServer server = await TestServer.StartReadyAsync(
+            ("max-memory", "256MiB"),
+            ("request-timeout", "10m")
+        );
+        using EtcdCaller etcd = new(server.BaseAddress, sharesOneConnection: true);
+        PutRequest put = new() { Key = EtcdCaller.Bytes("k"), Value = new byte[1_000_000] };
+        IDisposable? all = await server.Service<CopyLimiter>().EnterAsync(256 << 20);
+
+        Task<PutResponse[]> puts = Task.WhenAll(
+            Enumerable.Range(0, 16).Select(_ => etcd.CallAsync(EtcdMethods.Put, put))
+        );
+        await Eventually.HoldsAsync("all bodies have arrived", () =>
+            server.Service<MemoryBudget>().Transfers.ReservedBytes(MemoryUse.Request) >= 16 * put.Value.Length
+        );
+        Assert.Equal(2, await etcd.PutAsync("short", "v"));
+        all!.Dispose();
+
+        Assert.Equal(18, (await puts).Max(response => response.Header!.Revision));
+    }
+
     [Fact]
     public async Task Put_TooLongForTheSmallestVoter_IsRefusedOnBothApis()
     {
@@ -123,16 +148,16 @@ public sealed class MessageMemoryLimiterTests
         using StringContent longest = new("""{"valueBytesMax":16777216}""", Encoding.UTF8, "application/json");
         using HttpResponseMessage raised = await server.Client.PatchAsync("/v1/cluster/settings", longest);
         using EtcdCaller etcd = new(server.BaseAddress);
-        PutRequest put = new() { Key = EtcdCaller.Bytes("k"), Value = new byte[6 << 20] };
+        PutRequest put = new() { Key = EtcdCaller.Bytes("k"), Value = new byte[9 << 20] };
 
         using HttpResponseMessage refused = await server.Client.PutAsync(
             "/v1/kv/k",
-            new ByteArrayContent(new byte[6 << 20])
+            new ByteArrayContent(new byte[9 << 20])
         );
         RpcException error = await Assert.ThrowsAsync<RpcException>(() => etcd.CallAsync(EtcdMethods.Put, put));
         using HttpResponseMessage taken = await server.Client.PutAsync(
             "/v1/kv/k",
-            new ByteArrayContent(new byte[5 << 20])
+            new ByteArrayContent(new byte[7 << 20])
         );
 
         Assert.Contains("--max-memory", await ProblemAssert.IsAsync(ProblemType.ValueTooLarge, refused));

@@ -166,7 +166,7 @@ public sealed class FairQueuingTests
         );
         using EtcdCaller greedy = new(server.BaseAddress, sharesOneConnection: true);
         using EtcdCaller modest = new(server.BaseAddress);
-        PriorityLevel writes = Level(server, "writes");
+        MemoryPool memory = server.Service<MemoryBudget>().Transfers;
         Action release = TakeAll(server, "writes");
         List<Task> puts = [];
         while (await IsQueuedAsync(greedy)) { }
@@ -176,15 +176,15 @@ public sealed class FairQueuingTests
         await Task.WhenAll(puts)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
 
-        Assert.True(isQueued);
+        Assert.True(isQueued && puts[^1].IsCompletedSuccessfully);
 
         async Task<bool> IsQueuedAsync(EtcdCaller caller)
         {
-            int before = writes.Load.Waiting;
+            long before = memory.ReservedBytes(MemoryUse.Request);
             Task put = caller.PutAsync("x", new string('x', 1_000_000));
             puts.Add(put);
             await Eventually.HoldsAsync("the put is queued or refused", () =>
-                put.IsCompleted || writes.Load.Waiting > before
+                put.IsCompleted || memory.ReservedBytes(MemoryUse.Request) > before
             );
             return !put.IsCompleted;
         }
