@@ -67,8 +67,7 @@ internal sealed class CostMeter
     }
 
     /// <summary>The result of a request that has exceeded its allowance.</summary>
-    internal KvResult Refusal(long revision) =>
-        new(KvStatus.TooCostly, revision, Version: Limit, Deleted: 0, Previous: null);
+    internal KvResult Refusal(long revision) => new(KvStatus.TooCostly, revision, Version: Limit);
 
     /// <summary>Adds the cost to the request's result.</summary>
     internal KvResult Report(in KvResult result) => result with { Cost = Math.Min(Used, Limit) };

@@ -156,7 +156,13 @@ public readonly record struct LeaseGrant(long Id, long TtlMs);
 ///     each part, as a result of its own
 /// </code>
 /// </remarks>
-public readonly record struct KvResult(KvStatus Status, long Revision, long Version, long Deleted, StoredItem? Previous)
+public readonly record struct KvResult(
+    KvStatus Status,
+    long Revision,
+    long Version = 0,
+    long Deleted = 0,
+    StoredItem? Previous = null
+)
 {
     /// <summary>
     /// The longest encoded result, in bytes: its items, and a header for each operation. A result above this size is
@@ -258,13 +264,7 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
     public KvResult LimitTo(int maxBytes) =>
         EncodedBytes <= maxBytes
             ? this
-            : new KvResult(
-                KvStatus.ResultForgotten,
-                Revision,
-                Version: Status == KvStatus.ComparisonFailed ? 1 : 0,
-                Deleted: 0,
-                Previous: null
-            )
+            : new KvResult(KvStatus.ResultForgotten, Revision, Version: Status == KvStatus.ComparisonFailed ? 1 : 0)
             {
                 Cost = Cost,
             };

@@ -101,7 +101,7 @@ internal sealed class ApplyContext(KvState state)
     /// the value when a condition fails.
     /// </param>
     internal KvResult Unchanged(KvStatus status, KeyVersion? held = null) =>
-        new(status, state.Revision, Version: 0, Deleted: 0, Previous: held?.AsSpan().WithoutValue().ToItem());
+        new(status, state.Revision, Previous: held?.AsSpan().WithoutValue().ToItem());
 
     /// <summary>Builds the result of a command that is refused because of who holds a lock.</summary>
     /// <param name="holder">

@@ -122,9 +122,8 @@ public readonly ref struct DeleteCommand : ICommand<DeleteCommand>, IKvCommand
         return new KvResult(
             KvStatus.Done,
             entry.State.Revision,
-            Version: 0,
             Deleted: 1,
-            WantsPrevious ? was.Newest?.ToItem() : null
+            Previous: WantsPrevious ? was.Newest?.ToItem() : null
         );
     }
 }

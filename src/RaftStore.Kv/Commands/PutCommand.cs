@@ -336,8 +336,7 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
             KvStatus.Done,
             state.Revision,
             version.Version,
-            Deleted: 0,
-            WantsPrevious ? was.Live?.ToItem() : null
+            Previous: WantsPrevious ? was.Live?.ToItem() : null
         );
     }
 

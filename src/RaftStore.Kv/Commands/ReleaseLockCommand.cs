@@ -79,6 +79,6 @@ public readonly record struct ReleaseLockCommand(byte[] Name, long Token) : ICom
             entry.ContinueWith(RevokeLeaseCommand.End(entry, state.Leases.Find(holder.Lease)!, hasExpired: false));
         }
 
-        return new KvResult(KvStatus.Done, state.Revision, Version: 0, Deleted: 0, Previous: null);
+        return new KvResult(KvStatus.Done, state.Revision);
     }
 }

@@ -67,7 +67,7 @@ public readonly record struct RenewLeasesCommand(long[] Ids) : ICommand<RenewLea
 
     private static KvResult Renew(KvState state, long id)
     {
-        KvResult result = new(KvStatus.LeaseNotFound, state.Revision, Version: 0, Deleted: 0, Previous: null);
+        KvResult result = new(KvStatus.LeaseNotFound, state.Revision);
         if (state.Leases.Find(id) is not { IsRenewable: true } lease)
         {
             return result;

@@ -37,7 +37,7 @@ internal record struct ResultSizeBudget(long Keys, long Bytes)
         if (query.Revision != 0 || !TryTake(query.KeysToRead(count), cursor))
         {
             ChangeId then = query.Revision == 0 ? last : ChangeId.EndOf(query.Revision);
-            return new KvResult(KvStatus.Done, revision, Version: 0, Deleted: 0, Previous: null)
+            return new KvResult(KvStatus.Done, revision)
             {
                 Deferred = query with { Revision = then.Revision, LastOrdinal = then.Ordinal },
             };
@@ -47,14 +47,11 @@ internal record struct ResultSizeBudget(long Keys, long Bytes)
         cursor.Visit(
             (in KvItemSpan item) =>
             {
-                items.Add(new KvResult(KvStatus.Done, revision, Version: 0, Deleted: 0, item.ToItem()));
+                items.Add(new KvResult(KvStatus.Done, revision, Previous: item.ToItem()));
                 return true;
             }
         );
-        return new KvResult(KvStatus.Done, revision, Version: cursor.More ? 1 : 0, Deleted: count, Previous: null)
-        {
-            Parts = items,
-        };
+        return new KvResult(KvStatus.Done, revision, Version: cursor.More ? 1 : 0, Deleted: count) { Parts = items };
     }
 
     private bool TryTake(long keys, RangeCursor cursor)

@@ -199,13 +199,7 @@ public readonly record struct RevertCommand(
             yield return step;
         }
 
-        entry.Result = new KvResult(
-            KvStatus.Done,
-            state.Revision,
-            Version: check.Puts,
-            Deleted: check.Deletes,
-            Previous: null
-        );
+        entry.Result = new KvResult(KvStatus.Done, state.Revision, Version: check.Puts, Deleted: check.Deletes);
     }
 
     /// <summary>Writes a revert that has passed its check.</summary>

@@ -54,7 +54,7 @@ public readonly record struct RevokeLeaseCommand(long Id) : ICommand<RevokeLease
         }
 
         entry.ContinueWith(End(entry, lease, hasExpired: false));
-        return new KvResult(KvStatus.Done, state.Revision, Version: 0, Deleted: lease.KeySet.Count, Previous: null);
+        return new KvResult(KvStatus.Done, state.Revision, Deleted: lease.KeySet.Count);
     }
 
     /// <summary>Removes a lease, and deletes its keys in byte order. Yields after each key.</summary>

@@ -86,9 +86,8 @@ internal sealed class TransactionBranch(TransactionPlan plan)
         new(
             FailedCompare < 0 ? KvStatus.Done : KvStatus.ComparisonFailed,
             revision,
-            Version: 0,
             Deleted: Math.Max(0, FailedCompare),
-            Seen
+            Previous: Seen
         )
         {
             Parts = parts,

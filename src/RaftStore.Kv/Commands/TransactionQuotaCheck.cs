@@ -67,13 +67,7 @@ internal sealed class TransactionQuotaCheck(KvState state, CostMeter cost)
 
             if (!meter.Allows(growth))
             {
-                Refusal = new KvResult(
-                    KvStatus.PrefixQuotaReached,
-                    state.Revision,
-                    Version: 0,
-                    Deleted: 0,
-                    Previous: null
-                )
+                Refusal = new KvResult(KvStatus.PrefixQuotaReached, state.Revision)
                 {
                     Quota = state.Quotas.Refuse(meter),
                 };

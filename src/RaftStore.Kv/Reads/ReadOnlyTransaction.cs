@@ -32,7 +32,7 @@ public sealed class ReadOnlyTransaction
 
     private IEnumerator Execute(TransactionPlan plan, VersionStore store, KvView view)
     {
-        _result = new KvResult(KvStatus.Done, view.Revision, Version: 0, Deleted: 0, Previous: null);
+        _result = new KvResult(KvStatus.Done, view.Revision);
         ChangeId asOf = ChangeId.EndOf(view.Revision);
         TransactionCost cost = new(
             store,

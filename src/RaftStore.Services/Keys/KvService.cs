@@ -45,8 +45,8 @@ internal sealed class KvService(
     public int MaxValueBytes => Math.Min(View?.Limits.MaxValueBytes ?? int.MaxValue, MaxValueBytesInMemory);
 
     /// <summary>
-    /// The longest value whose copies fit beside the store on the smallest voter, whatever the settings allow: a twelfth
-    /// of that voter's quota, and a sixth of what is free. <c>LargeWriteTests</c> checks the full store.
+    /// The longest value whose copies fit beside the store on the smallest voter, whatever the settings allow: a
+    /// twelfth of that voter's quota, and a sixth of what is free. <c>LargeWriteTests</c> checks the full store.
     /// </summary>
     private int MaxValueBytesInMemory =>
         View is { Limits.MemoryQuotaBytes: var quota, UsedBytes: var used }
@@ -612,13 +612,7 @@ internal sealed class KvService(
     private ChangeOutcome Deny(in ServiceCallContext call)
     {
         bool hasAccount = permissions.PermissionsOf(call.Caller).IsAuthenticated;
-        KvResult denied = new(
-            hasAccount ? KvStatus.Forbidden : KvStatus.Unauthenticated,
-            View?.Revision ?? 0,
-            Version: 0,
-            Deleted: 0,
-            Previous: null
-        );
+        KvResult denied = new(hasAccount ? KvStatus.Forbidden : KvStatus.Unauthenticated, View?.Revision ?? 0);
         return OutcomeOf(call, new ProposalOutcome(WriteCertainty.Applied, RefusalReason.None, denied));
     }
 

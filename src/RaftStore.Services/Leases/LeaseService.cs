@@ -172,10 +172,7 @@ internal sealed class LeaseService
             return null;
         }
 
-        return new KvResult(KvStatus.Done, view.Revision, Version: 0, Deleted: 0, Previous: null)
-        {
-            Lease = new LeaseGrant(id, lease.TtlMs),
-        };
+        return new KvResult(KvStatus.Done, view.Revision) { Lease = new LeaseGrant(id, lease.TtlMs) };
     }
 
     private bool CanRenewInMemory(long id) =>
@@ -289,9 +286,7 @@ internal sealed class LeaseService
 
         if (view.Table<LeasesView>().Find(id) is not { } lease)
         {
-            return OutcomeMapper.OfResult(
-                new KvResult(KvStatus.LeaseNotFound, view.Revision, Version: 0, Deleted: 0, Previous: null)
-            );
+            return OutcomeMapper.OfResult(new KvResult(KvStatus.LeaseNotFound, view.Revision));
         }
 
         return lease.MayBeControlledBy(caller.Account, granted) ? null : Authorizer.Refuse(isAuthenticated: true);

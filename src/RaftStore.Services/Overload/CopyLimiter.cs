@@ -40,6 +40,6 @@ internal sealed class CopyLimiter(ReplicaHost host, ServerSettings settings) : I
     /// <inheritdoc/>
     public void Dispose() => _limiter.Dispose();
 
-    /// <summary>A thirty-second of the budget, which is one transaction of the default size on the smallest node.</summary>
+    /// <summary>A thirty-second of the budget: one transaction of the default size on the smallest node.</summary>
     private static int UnitsOf(ReplicaHost host) => (int)(host.Budget.TotalBytes / 32 / UnitBytes);
 }
