@@ -25,8 +25,10 @@ public sealed class NativeAotTests
         // The three analyzers are off only in CI's build. The suite Analyzers and the native build run them.
         "src/Directory.Build.props: <IsAotCompatible>true, IL2104, IL3053, "
             + "<EnableAotAnalyzer>false, <EnableTrimAnalyzer>false, <EnableSingleFileAnalyzer>false",
+        "src/RaftStore.Client/Serialization/Getter.cs: RequiresUnreferencedCode",
         "src/RaftStore.Client/Serialization/RaftStoreJsonSerializer.cs: IL2026, IL3050",
-        "src/RaftStore.Client/Serialization/RoundTripContracts.cs: IL2026, IL2070",
+        "src/RaftStore.Client/Serialization/RoundTripContracts.cs: IL2026, IL2075",
+        "src/RaftStore.Client/Serialization/StoredMember.cs: RequiresUnreferencedCode",
         "src/RaftStore.Etcd/EtcdModel.cs: IL2091",
         "src/RaftStore.Node/Codec/ProtobufMessages.cs: IL2091",
         "src/RaftStore.Orleans/RoundTripResolver.cs: IL2026, IL2072",

@@ -13,7 +13,7 @@ namespace RaftStore.Client;
 /// </summary>
 /// <param name="plain">The options without <see cref="AddSetters"/>, which cannot ask for its own results.</param>
 [UnconditionalSuppressMessage("Trimming", "IL2026", Justification = "Trimmed storage is refused.")]
-[UnconditionalSuppressMessage("Trimming", "IL2070", Justification = "Trimmed properties hold nothing.")]
+[UnconditionalSuppressMessage("Trimming", "IL2075", Justification = "Trimmed properties hold nothing.")]
 internal sealed class RoundTripContracts(JsonSerializerOptions plain)
 {
     private readonly ConcurrentDictionary<Type, string?> _losses = [];
@@ -48,25 +48,16 @@ internal sealed class RoundTripContracts(JsonSerializerOptions plain)
         {
             contract.OnSerializing += value =>
             {
-                if (FindAddedProperty(value.GetType(), contract.Type) is { } lost)
+                PropertyInfo[] properties = value.GetType() == contract.Type ? [] : value.GetType().GetProperties();
+                if (Array.Find(properties, one => one.CanWrite && contract.Type.GetMember(one.Name) is []) is { } lost)
                 {
                     throw new NotSupportedException(
-                        $"{lost} would be lost. Add its type to {contract.Type.Name} with [JsonDerivedType]."
+                        $"{lost.DeclaringType}.{lost.Name} would be lost. Add its type to {contract.Type.Name} with [JsonDerivedType]."
                     );
                 }
             };
         }
     }
-
-    /// <summary>The name of a settable property that a type has beyond a base type; null if it has none.</summary>
-    private static string? FindAddedProperty(Type actual, Type declared) =>
-        actual == declared
-            ? null
-            : actual
-                .GetProperties()
-                .Where(property => property.CanWrite && declared.GetMember(property.Name) is [])
-                .Select(property => $"{actual.Name}.{property.Name}")
-                .FirstOrDefault();
 
     private static bool IsUnread(JsonPropertyInfo property) =>
         property is { Get: not null, Set: null, AssociatedParameter: null };

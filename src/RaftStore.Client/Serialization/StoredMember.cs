@@ -144,7 +144,7 @@ internal static class StoredMember
             $"{member} could not be read back. Give it a setter and a type that JSON can create, or mark it with the serializer's [JsonIgnore]."
         );
 
-    /// <summary>True if a field can take what is read for a type. An interface of sequences is read as a list.</summary>
+    /// <summary>True if a field can take what is read for a type. A sequence interface is read as a list.</summary>
     private static bool Fits(FieldInfo field, Type read) =>
         field.FieldType is var held
         && (

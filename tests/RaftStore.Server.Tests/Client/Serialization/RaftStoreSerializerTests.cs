@@ -48,7 +48,12 @@ public sealed partial class RaftStoreSerializerTests
     [Fact]
     public void RoundTrip_LimitsThatTheReferenceNames_Hold()
     {
-        Assert.Equal("{}", RaftStoreSerializer.Default.Serialize<Animal>(new Dog("Rex")).ToString());
+        Assert.Contains(
+            "Dog.Name would be lost",
+            Assert
+                .Throws<NotSupportedException>(() => RaftStoreSerializer.Default.Serialize<Animal>(new Dog("Rex")))
+                .Message
+        );
         Assert.NotSame(
             StringComparer.OrdinalIgnoreCase,
             RoundTrip(new HashSet<string>(StringComparer.OrdinalIgnoreCase)).Comparer
