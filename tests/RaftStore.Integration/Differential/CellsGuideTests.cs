@@ -14,7 +14,7 @@ public sealed class CellsGuideTests
                     etcdctl --endpoints $old get --prefix '' --keys-only | xargs
                     etcdctl --endpoints $new get --prefix '' | xargs
                     """,
-                    "other/1\norders/1 first orders/leased held"
+                    "other/1\norders/1 first"
                 )
         );
 
