@@ -45,12 +45,12 @@ internal sealed class KvService(
     public int MaxValueBytes => Math.Min(View?.Limits.MaxValueBytes ?? int.MaxValue, MaxValueBytesInMemory);
 
     /// <summary>
-    /// The longest value whose copies fit beside the store on the smallest voter, whatever the settings allow: a
-    /// twelfth of that voter's quota, and a sixth of what is free. <c>LargeWriteTests</c> checks the full store.
+    /// The longest value whose copies fit beside the store on the smallest voter, whatever the settings allow. A
+    /// flood of such writes takes about thirteen times the value's length. <c>LargeWriteTests</c> checks the limit.
     /// </summary>
     private int MaxValueBytesInMemory =>
         View is { Limits.MemoryQuotaBytes: var quota, UsedBytes: var used }
-            ? (int)Math.Clamp((quota / 4) - (used / 6), TransactionBytes, HardLimits.MaxValueBytes)
+            ? (int)Math.Clamp((quota / 8) - (used * 3 / 32), TransactionBytes, HardLimits.MaxValueBytes)
             : HardLimits.MaxValueBytes;
 
     private Replica Replica => host.StartedReplica;

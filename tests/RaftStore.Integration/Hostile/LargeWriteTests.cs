@@ -25,8 +25,9 @@ public sealed class LargeWriteTests(ITestOutputHelper output)
     [InlineData(171, 16, DefaultValueBytes)]
     [InlineData(342, 1, DefaultValueBytes)]
     [InlineData(342, 16, DefaultValueBytes)]
-    [InlineData(342, 16, 8 << 20)]
-    [InlineData(512, 16, 16 << 20)]
+    [InlineData(342, 16, 4 << 20)]
+    [InlineData(512, 16, 8 << 20)]
+    [InlineData(854, 16, 16 << 20)]
     public async Task LargestWrites_ForMinutes_EndNoNode(int limitMiB, int clients, int valueBytes)
     {
         using ConfinedCluster nodes = new(size: 3, limitMiB);

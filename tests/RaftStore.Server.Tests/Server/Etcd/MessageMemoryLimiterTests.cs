@@ -143,21 +143,21 @@ public sealed class MessageMemoryLimiterTests
     [Fact]
     public async Task Put_TooLongForTheSmallestVoter_IsRefusedOnBothApis()
     {
-        await using TestServer server = await TestServer.StartReadyAsync(("max-memory", "128MiB"));
+        await using TestServer server = await TestServer.StartReadyAsync(("max-memory", "256MiB"));
         await server.HasQuotaAsync();
         using StringContent longest = new("""{"valueBytesMax":16777216}""", Encoding.UTF8, "application/json");
         using HttpResponseMessage raised = await server.Client.PatchAsync("/v1/cluster/settings", longest);
         using EtcdCaller etcd = new(server.BaseAddress);
-        PutRequest put = new() { Key = EtcdCaller.Bytes("k"), Value = new byte[9 << 20] };
+        PutRequest put = new() { Key = EtcdCaller.Bytes("k"), Value = new byte[13 << 20] };
 
         using HttpResponseMessage refused = await server.Client.PutAsync(
             "/v1/kv/k",
-            new ByteArrayContent(new byte[9 << 20])
+            new ByteArrayContent(new byte[13 << 20])
         );
         RpcException error = await Assert.ThrowsAsync<RpcException>(() => etcd.CallAsync(EtcdMethods.Put, put));
         using HttpResponseMessage taken = await server.Client.PutAsync(
             "/v1/kv/k",
-            new ByteArrayContent(new byte[7 << 20])
+            new ByteArrayContent(new byte[11 << 20])
         );
 
         Assert.Contains("--max-memory", await ProblemAssert.IsAsync(ProblemType.ValueTooLarge, refused));
