@@ -558,10 +558,10 @@ public sealed class BrowserTests
         await Expect(browser.Page.GetByText("This data may be stale.")).ToBeVisibleAsync();
 
         node.Pause();
-        await Expect(browser.Page.GetByRole(AriaRole.Alert))
+        await Expect(browser.Page.GetByRole(AriaRole.Alert).First)
             .ToContainTextAsync("The node has not responded for 5 seconds. This page is out of date");
         node.Kill();
-        await Expect(browser.Page.GetByRole(AriaRole.Alert))
+        await Expect(browser.Page.GetByRole(AriaRole.Alert).First)
             .ToContainTextAsync("The node does not respond. This page is out of date");
     }
 
