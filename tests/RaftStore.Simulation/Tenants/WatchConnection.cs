@@ -10,7 +10,7 @@ namespace RaftStore.Simulation.Tenants;
 
 /// <summary>
 /// Both ends of a connection that carries one of the product's <see cref="WatchSession"/>s. As with TCP, the server's
-/// writes wait while the client does not read.
+/// writes wait while the client does not read, until the connection is closed.
 /// </summary>
 /// <param name="host">The server; null if the connection will be refused.</param>
 internal sealed class WatchConnection(ClientContext context, SimulatedHost? host, bool isGrpc)
@@ -156,7 +156,7 @@ internal sealed class WatchConnection(ClientContext context, SimulatedHost? host
             "server waited for a client that did not read",
             _writtenBytes - SentBytes > WindowBytes ? 1 : 0
         );
-        await WaitAsync(() => _writtenBytes - SentBytes <= WindowBytes, cancellationToken);
+        await WaitAsync(() => _writtenBytes - SentBytes <= WindowBytes || IsClosed, cancellationToken);
         cancellationToken.ThrowIfCancellationRequested();
     }
 
