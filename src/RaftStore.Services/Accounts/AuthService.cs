@@ -19,9 +19,14 @@ internal readonly record struct AuthChangeResult(AuthChange? Change, Problem? Pr
     public static AuthChangeResult Put(AuthView rules, AuthRecord record) =>
         new(new AuthChange(rules.Revision, rules.IsEnabled) { Puts = [record] }, null);
 
-    /// <summary>Removes one record.</summary>
-    public static AuthChangeResult Remove(AuthView rules, AuthRecord record) =>
-        new(new AuthChange(rules.Revision, rules.IsEnabled) { Removals = [record] }, null);
+    /// <summary>Removes one record. A role is also revoked from every account.</summary>
+    public static AuthChangeResult Remove(AuthView rules, AuthRecord record)
+    {
+        IEnumerable<AuthAccount> revoked = rules
+            .Accounts.Where(account => record is AuthRole && account.Roles.Contains(record.Name))
+            .Select(account => account with { Roles = [.. account.Roles.Where(name => name != record.Name)] });
+        return new(new AuthChange(rules.Revision, rules.IsEnabled) { Removals = [record], Puts = [.. revoked] }, null);
+    }
 }
 
 /// <summary>A new token.</summary>
@@ -198,27 +203,6 @@ internal sealed class AuthService(
 
         return AuthChangeResult.Put(rules, user);
     }
-
-    /// <summary>Builds the change that deletes a role and revokes it from every account.</summary>
-    public static AuthChangeResult RemoveRole(AuthView rules, AuthRole role) =>
-        new(
-            new AuthChange(rules.Revision, rules.IsEnabled)
-            {
-                Removals = [role],
-                Puts =
-                [
-                    .. rules
-                        .Accounts.Where(account => account.Roles.Contains(role.Name))
-                        .Select(account =>
-                            account with
-                            {
-                                Roles = [.. account.Roles.Where(name => name != role.Name)],
-                            }
-                        ),
-                ],
-            },
-            null
-        );
 
     /// <summary>Creates a machine token.</summary>
     /// <param name="lifeMs">The token's lifetime in milliseconds; 0 for no expiry.</param>

@@ -228,7 +228,7 @@ internal sealed class EtcdAuthService(
                 throw EtcdErrors.InvalidAuthManagement();
             }
 
-            return AuthService.RemoveRole(rules, FindRole(rules, request.Role));
+            return AuthChangeResult.Remove(rules, FindRole(rules, request.Role));
         });
 
     /// <summary>

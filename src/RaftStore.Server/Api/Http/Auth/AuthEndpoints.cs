@@ -179,12 +179,8 @@ internal sealed class AuthEndpoints(AuthService auth, CommonHeaders common)
         }
 
         (AuthView? rules, Problem? refused) = await auth.ReadAsync(request.Call);
-        if (refused is not null)
-        {
-            return refused;
-        }
-
-        return rules!.FindRole(name) is { } role ? Write(context, AuthJson.ToRoleInfo(role)) : NoRole(name);
+        return refused
+            ?? (rules!.FindRole(name) is { } role ? Write(context, AuthJson.ToRoleInfo(role)) : NoRole(name));
     }
 
     /// <summary>Handles <c>PUT /v1/auth/roles/{name}</c>.</summary>
@@ -209,20 +205,9 @@ internal sealed class AuthEndpoints(AuthService auth, CommonHeaders common)
     }
 
     /// <summary>Handles <c>DELETE /v1/auth/roles/{name}</c>.</summary>
-    private async ValueTask<Problem?> DeleteRoleAsync(HttpContext context, ApiRequest request)
-    {
-        if (NameIn(request, out string name) is { } malformed)
-        {
-            return malformed;
-        }
-
-        Problem? refused = await auth.ChangeAsync(request.Call, rules =>
-            rules.FindRole(name) is { } role
-                ? AuthService.RemoveRole(rules, role)
-                : new AuthChangeResult(null, NoRole(name))
-        );
-        return refused ?? Write(context, new NameResponse(name));
-    }
+    private async ValueTask<Problem?> DeleteRoleAsync(HttpContext context, ApiRequest request) =>
+        NameIn(request, out string name)
+        ?? await RemoveAsync(context, request, name, rules => rules.FindRole(name), NoRole(name));
 
     /// <summary>Handles <c>POST /v1/auth/tokens</c>.</summary>
     private async ValueTask<Problem?> CreateTokenAsync(HttpContext context, ApiRequest request, CreateTokenRequest body)
