@@ -106,7 +106,9 @@ internal sealed class ChunkedGrpcResponse
     {
         if (response is not TxnResponse { Responses: { } operations } transaction)
         {
-            AddBytes(EtcdMarshaller<T>.Encode(response, _scratch));
+            byte[] bytes = EtcdMarshaller<T>.Encode(response, _scratch);
+            _parts.Add((bytes, null, 0));
+            _length += bytes.Length;
             foreach (DeferredKeyValueList items in DeferredKeyValueList.In(response))
             {
                 _parts.Add((default, items, response is RangeResponse ? RangeKvsField : DeletePrevKvsField));
@@ -151,11 +153,5 @@ internal sealed class ChunkedGrpcResponse
         header.AsSpan().WriteLength(field, _length - before);
         _parts[position] = (header, null, 0);
         _length += header.Length;
-    }
-
-    private void AddBytes(byte[] bytes)
-    {
-        _parts.Add((bytes, null, 0));
-        _length += bytes.Length;
     }
 }

@@ -23,6 +23,15 @@ internal readonly record struct EtcdCall(ServiceCallContext Service, Cancellatio
     public static EtcdCall OfGrpc(HttpContext context, ApiRequest request, CancellationToken cancelled) =>
         new(request.Call with { Guard = null }, cancelled) { Http = context };
 
+    /// <summary>Reads the store's current view. The constraints must not ask for keys.</summary>
+    /// <exception cref="RpcException">The read was refused.</exception>
+    public async Task<KvView> ReadViewAsync(KvService store, ReadConstraints constraints = default)
+    {
+        ReadOutcome read = await store.ReadAsync(Service, constraints);
+        EtcdErrors.ThrowIfAny(read.Problem);
+        return read.View!;
+    }
+
     /// <summary>
     /// Reads the header <c>grpc-timeout</c>. No timeout, 0, and more than 24 days all give
     /// <see cref="Timeout.Infinite"/>.

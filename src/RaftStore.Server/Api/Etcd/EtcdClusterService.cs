@@ -21,9 +21,9 @@ internal sealed class EtcdClusterService(
     public async Task<MembersResponse> ListAsync(EtcdCall call, MemberListRequest request)
     {
         // The read only waits until this node is up to date. Its result is not used.
-        if (request.Linearizable && (await store.ReadAsync(call.Service, default)).Problem is { } refused)
+        if (request.Linearizable)
         {
-            throw EtcdErrors.Of(refused);
+            await call.ReadViewAsync(store);
         }
 
         return ToResponse(node.Members!);
@@ -124,18 +124,17 @@ internal sealed class EtcdClusterService(
     }
 
     private List<EtcdMember> ToMessages(Configuration configuration) =>
-        [.. configuration.Members.Select(member => ToMessage(configuration, member))];
-
-    private EtcdMember ToMessage(Configuration configuration, Member member) =>
-        new()
-        {
-            Id = member.Id.Value,
-            Name = member.IsNameless ? null : member.Name,
-            PeerUrls = [(settings.PeerTls is null ? "http://" : "https://") + member.PeerAddress],
-            ClientUrls = member.ClientAddress.Length > 0 ? [member.ClientAddress] : null,
-            // etcd adds a voter at once. Here it is a learner until it has caught up, but it is listed as a voter.
-            IsLearner = configuration.IsLearner(member.Id) && (!member.AutoPromote || member.IsSpare),
-        };
+        [
+            .. configuration.Members.Select(member => new EtcdMember
+            {
+                Id = member.Id.Value,
+                Name = member.IsNameless ? null : member.Name,
+                PeerUrls = [(settings.PeerTls is null ? "http://" : "https://") + member.PeerAddress],
+                ClientUrls = member.ClientAddress.Length > 0 ? [member.ClientAddress] : null,
+                // etcd adds a voter at once. Here it is a learner until it has caught up, but it is listed as a voter.
+                IsLearner = configuration.IsLearner(member.Id) && (!member.AutoPromote || member.IsSpare),
+            }),
+        ];
 
     private NodeId Find(ulong id)
     {

@@ -136,7 +136,7 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
     public async Task<LeaseTimeToLiveResponse> TimeToLiveAsync(EtcdCall call, LeaseTimeToLiveRequest request)
     {
         call.Service.Audit?.Lease = request.Id;
-        KvView view = await ReadAsync(call);
+        KvView view = await call.ReadViewAsync(store);
         if (view.Table<LeasesView>().Find(request.Id) is not { } lease)
         {
             return new LeaseTimeToLiveResponse
@@ -171,7 +171,7 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
     /// <summary>Lists all leases. As in etcd, this needs no leader.</summary>
     public async Task<LeaseLeasesResponse> LeasesAsync(EtcdCall call, LeaseLeasesRequest request)
     {
-        KvView view = await ReadAsync(call, new ReadConstraints(IsStale: node.Status.IsLeaderless));
+        KvView view = await call.ReadViewAsync(store, new ReadConstraints(IsStale: node.Status.IsLeaderless));
         LeasesView table = view.Table<LeasesView>();
         using IDisposable? copying = await ReserveAsync(call, (long)table.LeaseCount * ItemBytes);
 
@@ -258,12 +258,5 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
         ChangeOutcome outcome = await leases.RenewAsync(call.Service with { Audit = null }, id);
         call.Service.Audit?.WriteRenewal(id, outcome.Problem);
         return outcome;
-    }
-
-    private async Task<KvView> ReadAsync(EtcdCall call, ReadConstraints constraints = default)
-    {
-        ReadOutcome read = await store.ReadAsync(call.Service, constraints);
-        EtcdErrors.ThrowIfAny(read.Problem);
-        return read.View!;
     }
 }

@@ -107,7 +107,7 @@ internal sealed class EtcdMaintenanceService(
         }
 
         // Only NOSPACE can be raised or cleared, and it may already be in the requested state.
-        if (request.Alarm != AlarmType.Nospace || activates == await IsReadOnlyAsync(call))
+        if (request.Alarm != AlarmType.Nospace || activates == (await call.ReadViewAsync(store)).Limits.IsReadOnly)
         {
             return ToResponse(activates && request.Alarm == AlarmType.Nospace ? [request.Alarm] : []);
         }
@@ -184,11 +184,7 @@ internal sealed class EtcdMaintenanceService(
 
         // etcd's ids have 64 bits, and ours have 32. An id that does not fit belongs to no member.
         NodeId target = new(unchecked((uint)request.TargetId));
-        if (
-            target.Value != request.TargetId
-            || !status.Configuration.IsMember(target)
-            || status.Configuration.IsLearner(target)
-        )
+        if (target.Value != request.TargetId || !status.Configuration.IsVoter(target))
         {
             throw EtcdErrors.BadTransferee();
         }
@@ -203,13 +199,6 @@ internal sealed class EtcdMaintenanceService(
         Task.FromResult(
             new HealthCheckResponse { Status = health.IsInService() ? ServingStatus.Serving : ServingStatus.NotServing }
         );
-
-    private async Task<bool> IsReadOnlyAsync(EtcdCall call)
-    {
-        ReadOutcome read = await store.ReadAsync(call.Service, default);
-        EtcdErrors.ThrowIfAny(read.Problem);
-        return read.View!.Limits.IsReadOnly;
-    }
 
     /// <summary>
     /// The store's size, in a form that is safe to show to any caller. With authentication enabled, the size is rounded
