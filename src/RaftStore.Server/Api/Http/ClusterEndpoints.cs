@@ -59,30 +59,24 @@ internal sealed class ClusterEndpoints(
 
         // The new and the old voters differ only during a membership change.
         ZoneFailureTolerance zones = new(Voters(member => !member.IsOutgoing), Voters(member => !member.IsIncoming));
-        HashSet<NodeId> healthy =
-        [
-            .. view.Members.Where(member => IsHealthy(view, member)).Select(member => member.Member.Id),
-        ];
 
         // Only the leader knows which members are up.
-        Func<NodeId, bool>? isUp = view.FromLeader ? healthy.Contains : null;
+        Func<NodeId, bool>? isUp = view.FromLeader
+            ? id => view.Members.Any(member => member.Member.Id == id && IsHealthy(view, member))
+            : null;
         return common.WriteJson(
             context.Response,
             new ClusterStatus(host.Cluster.ToString(), leader, view.Term, view.CommitIndex)
             {
                 Members = [.. view.Members.Select(member => Describe(view, member))],
-                Zones =
-                    zones.Zones.Count == 0
-                        ? null
-                        :
-                        [
-                            .. zones.Zones.Select(zone => new ZoneStatus(
-                                zone,
-                                zones.VotersIn(zone),
-                                zones.Survives(zone),
-                                isUp is null ? null : zones.Survives(zone, isUp)
-                            )),
-                        ],
+                Zones = zones
+                    .Zones.Select(zone => new ZoneStatus(
+                        zone,
+                        zones.VotersIn(zone),
+                        zones.Survives(zone),
+                        isUp is null ? null : zones.Survives(zone, isUp)
+                    ))
+                    .NullIfEmpty(),
                 ZoneSummary = zones.Describe(isUp),
             }
         );
@@ -136,25 +130,17 @@ internal sealed class ClusterEndpoints(
             body = WithStore(body, view, showsTotals);
         }
 
-        body = body with { Advice = health.FindAdvice(body, showsTotals) is { Count: > 0 } advice ? advice : null };
+        body = body with { Advice = health.FindAdvice(body, showsTotals).NullIfEmpty() };
         return common.WriteJson(context.Response, body, view?.Revision ?? 0);
     }
 
     /// <summary>The state hash at an applied index, or the newest recorded one if the index is -1.</summary>
     private static StateHash? FindHash(KvView view, long at)
     {
-        IReadOnlyList<StateHash> recorded = view.RecordedHashes;
-        if (at < 0)
+        StateHash[] recorded = [.. view.RecordedHashes.Where(hash => at < 0 || hash.Index == at)];
+        if (recorded.Length > 0)
         {
-            return recorded.Count == 0 ? null : recorded[^1];
-        }
-
-        foreach (StateHash hash in recorded)
-        {
-            if (hash.Index == at)
-            {
-                return hash;
-            }
+            return recorded[^1];
         }
 
         return at == view.AppliedIndex ? new StateHash(at, view.Hash) : null;
@@ -183,7 +169,7 @@ internal sealed class ClusterEndpoints(
             AutoPromote: member.IsVoter ? null : member.Member.AutoPromote,
             Replaces: member.Member.Replaces.IsNone ? null : member.Member.Replaces.ToString(),
             Version: host.VersionOf(member.Member.Id),
-            Zone: member.Member.Zone.Length == 0 ? null : member.Member.Zone,
+            Zone: member.Member.Zone.NullIfEmpty(),
             LeaderPriority: member.Member.LeaderPriority == 0 ? null : member.Member.LeaderPriority,
             ReadReplica: member.Member.IsReadReplica ? true : null,
             Stalled: member.IsStalled ? true : null,
@@ -210,15 +196,13 @@ internal sealed class ClusterEndpoints(
             || (member.LastContactMs >= 0 && member.LastContactMs <= settings.MinElectionTimeoutMs)
         );
 
-    private QueuedClient[] QueuedClients() =>
-        [
-            .. fairness
-                .Levels.SelectMany(level =>
-                    level.WaitingClients().Select(one => new QueuedClient($"{one.Key}", level.Name, one.Value))
-                )
-                .OrderByDescending(one => one.Waiting)
-                .Take(MaxQueuedClients),
-        ];
+    private IEnumerable<QueuedClient> QueuedClients() =>
+        fairness
+            .Levels.SelectMany(level =>
+                level.WaitingClients().Select(one => new QueuedClient($"{one.Key}", level.Name, one.Value))
+            )
+            .OrderByDescending(one => one.Waiting)
+            .Take(MaxQueuedClients);
 
     private NodeStatus Describe(ReplicaStatus status, StateHash? hash, bool showsTotals)
     {
@@ -258,17 +242,13 @@ internal sealed class ClusterEndpoints(
                 showsTotals ? memory.Parts.ToDictionary() : null,
                 host.Budget.Shares.Quota
             ),
-            DisconnectedPeers = host.DisconnectedPeers.Select(member => member.Name).ToArray() is { Length: > 0 } names
-                ? names
-                : null,
-            DuplicatePeers = host.DuplicatePeers is { Count: > 0 } all
-                ? [.. all.Select(one => new DuplicatePeer(one.Name, one.Address, one.RefusedAddress))]
-                : null,
-            OlderCopyPeers = host.OlderCopyPeers.Select(member => member.Name).ToArray() is { Length: > 0 } refused
-                ? refused
-                : null,
-            Problems = health.FindProblems(showsDetails: showsTotals) is { Count: > 0 } problems ? problems : null,
-            Queued = showsTotals && QueuedClients() is { Length: > 0 } queued ? queued : null,
+            DisconnectedPeers = host.DisconnectedPeers.Select(member => member.Name).NullIfEmpty(),
+            DuplicatePeers = host
+                .DuplicatePeers.Select(one => new DuplicatePeer(one.Name, one.Address, one.RefusedAddress))
+                .NullIfEmpty(),
+            OlderCopyPeers = host.OlderCopyPeers.Select(member => member.Name).NullIfEmpty(),
+            Problems = health.FindProblems(showsDetails: showsTotals).NullIfEmpty(),
+            Queued = showsTotals ? QueuedClients().NullIfEmpty() : null,
             SyncLatency = new(
                 status.SyncLatency.P50Microseconds,
                 status.SyncLatency.P99Microseconds,
@@ -283,7 +263,7 @@ internal sealed class ClusterEndpoints(
             StateHash = hash is { } recorded ? new(recorded.Index, recorded.Hash) : null,
             Time = DateTime.UtcNow,
             Connections = new(connections.Limiter.Count, connections.Limit.Count, connections.Limit.Source),
-            Zone = settings.Zone.Length == 0 ? null : settings.Zone,
+            Zone = settings.Zone.NullIfEmpty(),
             LeaderPriority = settings.LeaderPriority == 0 ? null : settings.LeaderPriority,
             Timeouts = new(settings.HeartbeatMs, settings.MinElectionTimeoutMs),
         };

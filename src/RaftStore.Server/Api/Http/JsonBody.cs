@@ -137,6 +137,12 @@ internal static class JsonBody
     public static (string? Text, string? Base64) TextOrBase64(ReadOnlySpan<byte> bytes) =>
         Utf8.IsValid(bytes) ? (Encoding.UTF8.GetString(bytes), null) : (null, Base64Url.EncodeToString(bytes));
 
+    /// <summary>Null for an empty text, so that a response leaves the field out.</summary>
+    public static string? NullIfEmpty(this string text) => text.Length == 0 ? null : text;
+
+    /// <summary>Null for an empty list, so that a response leaves the field out.</summary>
+    public static T[]? NullIfEmpty<T>(this IEnumerable<T> items) => items.ToArray() is [_, ..] all ? all : null;
+
     private static JsonTypeInfo<T> TypeInfo<T>() => (JsonTypeInfo<T>)Options.GetTypeInfo(typeof(T));
 
     private static JsonSerializerOptions CreateOptions()

@@ -192,22 +192,22 @@ internal static class AccessJson
         );
 
     private static ClaimRule ToClaimRule(IssuerRule rule) =>
-        new(rule.Claims.ToDictionary(claim => claim.Path, claim => claim.Value), OrNull(rule.User), OrNull(rule.Roles));
+        new(
+            rule.Claims.ToDictionary(claim => claim.Path, claim => claim.Value),
+            rule.User.NullIfEmpty(),
+            rule.Roles.NullIfEmpty()
+        );
 
     private static IssuerSettings ToSettings(AuthIssuer issuer) =>
         new(
             issuer.Name,
             issuer.Url,
-            OrNull(issuer.Audiences),
-            OrNull(issuer.KeysUrl),
+            issuer.Audiences.NullIfEmpty(),
+            issuer.KeysUrl.NullIfEmpty(),
             issuer.HasFixedKeys ? JwkSet.Write(issuer.Keys) : null,
-            OrNull(issuer.Authorities),
-            OrNull(issuer.ClientId),
-            OrNull(issuer.Scopes),
+            issuer.Authorities.NullIfEmpty(),
+            issuer.ClientId.NullIfEmpty(),
+            issuer.Scopes.NullIfEmpty(),
             [.. issuer.Rules.Select(ToClaimRule)]
         );
-
-    private static string? OrNull(string text) => text.Length == 0 ? null : text;
-
-    private static IReadOnlyList<string>? OrNull(IReadOnlyList<string> texts) => texts.Count == 0 ? null : texts;
 }
