@@ -85,7 +85,7 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
         RequestTarget target = request.Target;
         DiffCursor? cursor = null;
         Problem? malformed = KeyQuery.Diff.Check(target)
-            ?? Require(target, From)
+            ?? (From.IsIn(target) ? null : Parameter.Invalid($"'{From.Name}' is missing. {From.Description}"))
             ?? ParseCursor(Cursor.Of(target), out cursor);
         return store.InspectAsync(context, request, malformed, async read =>
         {
@@ -187,9 +187,6 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
             ? Parameter.Invalid("Give either 'to' with 'prefix' or 'key', or 'undo' with an optional 'prefix'.")
             : null;
     }
-
-    private static Problem? Require(RequestTarget target, Parameter parameter) =>
-        parameter.IsIn(target) ? null : Parameter.Invalid($"'{parameter.Name}' is missing. {parameter.Description}");
 
     /// <summary>Parses <c>HEAD.SKIPPED</c>, with the head in base64url.</summary>
     private static Problem? ParseCursor(string? text, out DiffCursor? cursor)

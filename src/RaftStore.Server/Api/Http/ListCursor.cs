@@ -42,8 +42,6 @@ internal readonly record struct ListCursor(long Revision, ulong QueryDigest, Rea
     /// </summary>
     public static ulong Digest(KvRange range, bool reverse, bool keysOnly)
     {
-        using IncrementalHash hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-
         // A byte of flags, the version, and the start key's length, which separates the start from the end.
         Span<byte> head = stackalloc byte[6];
         head[0] = reverse ? (byte)1 : (byte)0;
@@ -51,11 +49,7 @@ internal readonly record struct ListCursor(long Revision, ulong QueryDigest, Rea
         head[0] |= range.End is null ? (byte)4 : (byte)0;
         head[1] = Version;
         BinaryPrimitives.WriteInt32LittleEndian(head[2..], range.Start.Length);
-        hash.AppendData(head);
-        hash.AppendData(range.Start.Span);
-        hash.AppendData(range.End.GetValueOrDefault().Span);
-        Span<byte> digest = stackalloc byte[SHA256.HashSizeInBytes];
-        hash.GetHashAndReset(digest);
+        byte[] digest = SHA256.HashData([.. head, .. range.Start.Span, .. range.End.GetValueOrDefault().Span]);
         return BinaryPrimitives.ReadUInt64LittleEndian(digest);
     }
 

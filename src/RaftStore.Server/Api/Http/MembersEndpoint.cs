@@ -102,12 +102,8 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, C
         return common.WriteJson(context.Response, new TransferLeadershipResponse(leader));
     }
 
-    private static string MemberIn(RequestTarget target)
-    {
-        ReadOnlySpan<char> rest = target.Path[MemberPrefix.Length..];
-        int slash = rest.IndexOf('/');
-        return Uri.UnescapeDataString((slash < 0 ? rest : rest[..slash]).ToString());
-    }
+    private static string MemberIn(RequestTarget target) =>
+        Uri.UnescapeDataString(target.Path[MemberPrefix.Length..].ToString().Split('/')[0]);
 
     private async ValueTask<Problem?> AddAsync(HttpContext context, ApiRequest request, NodeId replaces)
     {

@@ -44,22 +44,10 @@ internal sealed class SettingsEndpoint(NodeService host, KvService store, Member
         HttpContext context,
         ApiRequest request,
         Dictionary<string, JsonElement> body
-    )
-    {
-        if (SettingsJson.ValidateVoters(body, out int count) is { } invalid)
-        {
-            return invalid;
-        }
-
-        MemberChangeOutcome outcome = await members.SetWantedVotersAsync(request.Call, count);
-        if (outcome.Problem is not null)
-        {
-            return outcome.Problem;
-        }
-
-        ReadOutcome read = await store.ReadBackSettingsAsync(request.Call);
-        return Write(context, read);
-    }
+    ) =>
+        SettingsJson.ValidateVoters(body, out int count)
+        ?? (await members.SetWantedVotersAsync(request.Call, count)).Problem
+        ?? Write(context, await store.ReadBackSettingsAsync(request.Call));
 
     private Problem? Write(HttpContext context, ReadOutcome read) =>
         read.Problem

@@ -45,29 +45,21 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, Commo
     }
 
     /// <summary>Handles <c>POST /v1/leases/LEASE/keepalive</c>.</summary>
-    private async ValueTask<Problem?> KeepAliveAsync(HttpContext context, ApiRequest request)
-    {
-        if (ParseId(request.Target, out long id) is { } malformed)
-        {
-            return malformed;
-        }
-
-        ChangeOutcome outcome = await leases.RenewAsync(request.Call, id);
-        return outcome.Problem ?? WriteGrant(context, outcome.Result);
-    }
+    private async ValueTask<Problem?> KeepAliveAsync(HttpContext context, ApiRequest request) =>
+        ParseId(request.Target, out long id) ?? WriteGrant(context, await leases.RenewAsync(request.Call, id));
 
     /// <summary>
     /// Handles <c>POST /v1/sessions</c>. A session is a lease whose TTL equals the retention time for the results of
     /// idempotent writes.
     /// </summary>
-    private async ValueTask<Problem?> OpenSessionAsync(HttpContext context, ApiRequest request)
-    {
-        ChangeOutcome outcome = await store.WriteAsync(
-            request.Call,
-            new GrantLeaseCommand(Id: 0, Idempotency.RememberedMs, IsSession: true)
+    private async ValueTask<Problem?> OpenSessionAsync(HttpContext context, ApiRequest request) =>
+        WriteGrant(
+            context,
+            await store.WriteAsync(
+                request.Call,
+                new GrantLeaseCommand(Id: 0, Idempotency.RememberedMs, IsSession: true)
+            )
         );
-        return outcome.Problem ?? WriteGrant(context, outcome.Result);
-    }
 
     private static bool TryParseId(string text, out long id) =>
         long.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out id) && id != 0;
@@ -145,8 +137,7 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, Commo
         }
 
         request.Audit?.Lease = id;
-        ChangeOutcome outcome = await store.WriteAsync(request.Call, new GrantLeaseCommand(id, ttlMs));
-        return outcome.Problem ?? WriteGrant(context, outcome.Result);
+        return WriteGrant(context, await store.WriteAsync(request.Call, new GrantLeaseCommand(id, ttlMs)));
     }
 
     private async ValueTask<Problem?> RevokeAsync(HttpContext context, ApiRequest request)
@@ -275,13 +266,18 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, Commo
         return response.BodyWriter;
     }
 
-    private Problem? WriteGrant(HttpContext context, KvResult result)
+    private Problem? WriteGrant(HttpContext context, ChangeOutcome outcome)
     {
-        LeaseGrant lease = result.Lease!.Value;
+        if (outcome.Problem is not null)
+        {
+            return outcome.Problem;
+        }
+
+        LeaseGrant lease = outcome.Result.Lease!.Value;
         return common.WriteJson(
             context.Response,
             new LeaseInfo(lease.Id, ApiDuration.Format(lease.TtlMs)),
-            result.Revision
+            outcome.Result.Revision
         );
     }
 }
