@@ -265,8 +265,7 @@ public sealed class RaftStoreClientOptions
         // Reading throws if the credentials or their files are invalid.
         _ = ReadCredentials();
         Require(
-            LastSeenCluster is null
-                || (LastSeenCluster.ClusterId is { } lastId && HeaderValueValidator.IsVisibleAscii(lastId)),
+            LastSeenCluster is null || HeaderValueValidator.IsVisibleAscii(LastSeenCluster.ClusterId),
             "LastSeenCluster has an invalid id."
         );
         Require(

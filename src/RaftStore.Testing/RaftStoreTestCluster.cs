@@ -236,14 +236,8 @@ public sealed class RaftStoreTestCluster : IAsyncDisposable
                 "The cluster elected no leader",
                 async deadline =>
                 {
-                    while (true)
+                    while ((leader = await FindLeaderAsync().WaitAsync(deadline).ConfigureAwait(false)) is null)
                     {
-                        leader = await FindLeaderAsync().WaitAsync(deadline).ConfigureAwait(false);
-                        if (leader is not null)
-                        {
-                            return;
-                        }
-
                         ThrowIfDisposed();
                         await Task.Delay(PollInterval, deadline).ConfigureAwait(false);
                     }

@@ -8,15 +8,13 @@ namespace RaftStore.Client;
 /// </summary>
 public sealed class ClusterSettings
 {
-    private readonly List<KeyValuePair<string, string>> _all;
-
-    private ClusterSettings(List<KeyValuePair<string, string>> all) => _all = all;
+    private ClusterSettings(List<KeyValuePair<string, string>> all) => All = all;
 
     /// <summary>Every setting with its value: an integer, or a duration such as <c>10m</c>.</summary>
-    public IReadOnlyList<KeyValuePair<string, string>> All => _all;
+    public IReadOnlyList<KeyValuePair<string, string>> All { get; }
 
     /// <summary>A setting's value; null if there is no such setting.</summary>
-    public string? this[string name] => _all.Find(setting => setting.Key == name).Value;
+    public string? this[string name] => All.FirstOrDefault(setting => setting.Key == name).Value;
 
     internal static ClusterSettings Read(ApiResponse response) =>
         new([

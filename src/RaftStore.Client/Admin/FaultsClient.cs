@@ -7,23 +7,13 @@ namespace RaftStore.Client;
 /// </remarks>
 public sealed class FaultsClient
 {
-    private const string FaultsTarget = "/v1/faults";
-
     private readonly RequestRunner _runner;
 
     internal FaultsClient(RequestRunner runner) => _runner = runner;
 
     /// <summary>Reads the faults of a node.</summary>
     public Task<NodeFaults> GetAsync(Uri node, CancellationToken cancellationToken = default) =>
-        SendAsync(
-            new ApiRequest
-            {
-                Method = HttpMethod.Get,
-                Target = FaultsTarget,
-                OnlyEndpoint = node,
-            },
-            cancellationToken
-        );
+        SendAsync(Request(HttpMethod.Get, node), cancellationToken);
 
     /// <summary>Changes the faults of a node.</summary>
     /// <returns>All faults that are now active on the node.</returns>
@@ -40,28 +30,25 @@ public sealed class FaultsClient
             body = body with { To = change.To, From = change.From, Drop = change.Drop, DelayMs = change.DelayMs };
         }
 
-        ApiRequest call = new()
-        {
-            Method = HttpMethod.Post,
-            Target = FaultsTarget,
-            OnlyEndpoint = node,
-        };
-        return SendAsync(call.WithJson(body, ApiJson.Default.FaultsRequest), cancellationToken);
+        return SendAsync(
+            Request(HttpMethod.Post, node).WithJson(body, ApiJson.Default.FaultsRequest),
+            cancellationToken
+        );
     }
 
     /// <summary>Ends all faults of a node.</summary>
     public Task<NodeFaults> HealAsync(Uri node, CancellationToken cancellationToken = default) =>
-        SendAsync(
-            new ApiRequest
-            {
-                Method = HttpMethod.Delete,
-                Target = FaultsTarget,
-                OnlyEndpoint = node,
-            },
-            cancellationToken
-        );
+        SendAsync(Request(HttpMethod.Delete, node), cancellationToken);
 
     // Fault requests are idempotent, so they are sent as reads, which can always be retried.
+    private static ApiRequest Request(HttpMethod method, Uri node) =>
+        new()
+        {
+            Method = method,
+            Target = "/v1/faults",
+            OnlyEndpoint = node,
+        };
+
     private Task<NodeFaults> SendAsync(ApiRequest call, CancellationToken cancellationToken) =>
         _runner.RunAsync(call, ApiJson.Default.NodeFaults, cancellationToken);
 }

@@ -126,12 +126,7 @@ internal sealed class ApiResponse(ClientCall call, NodeEndpoint node, HttpRespon
     /// The key's modification revision, parsed from the <c>ETag</c> header; null if there is no strong ETag.
     /// </summary>
     public long? TaggedRevision() =>
-        Header("ETag") is { Length: > 2 } tag
-        && tag[0] == '"'
-        && tag[^1] == '"'
-        && Digits.TryParse(tag.AsSpan(1, tag.Length - 2), out long revision)
-            ? revision
-            : null;
+        Header("ETag") is ['"', .. var digits, '"'] && Digits.TryParse(digits, out long revision) ? revision : null;
 
     /// <summary>The delay that the server asks for before the next attempt.</summary>
     public TimeSpan? RetryAfter() =>
