@@ -7,7 +7,7 @@ namespace RaftStore.Kvctl.LocalCluster;
 /// A server process that outlives kvctl and its terminal. The pid file includes the start time, so that a reused pid is
 /// never signalled.
 /// </summary>
-internal sealed partial record NodeProcess(int Id, bool IsPaused)
+internal sealed record NodeProcess(int Id, bool IsPaused)
 {
     /// <summary>
     /// A shell script that redirects output to the log file (passed as <c>$0</c>), and detaches from the terminal. On
@@ -15,12 +15,6 @@ internal sealed partial record NodeProcess(int Id, bool IsPaused)
     /// </summary>
     private const string DetachScript =
         """trap '' HUP INT QUIT TSTP; exec $(command -v setsid) "$@" </dev/null >>"$0" 2>&1""";
-
-    private const int SigTerm = 15;
-
-    private static int SigStop => OperatingSystem.IsLinux() ? 19 : 17;
-
-    private static int SigCont => OperatingSystem.IsLinux() ? 18 : 19;
 
     /// <summary>
     /// Returns the process that a pid file names; null if there is no file or the process has exited.
@@ -112,17 +106,17 @@ internal sealed partial record NodeProcess(int Id, bool IsPaused)
             return;
         }
 
-        Send(SigTerm);
+        Send(ProcessSignals.Terminate);
         Resume();
     }
 
-    public void Pause() => Send(SigStop);
+    public void Pause() => Send(ProcessSignals.Stop);
 
     public void Resume()
     {
         if (IsPaused)
         {
-            Send(SigCont);
+            Send(ProcessSignals.Continue);
         }
     }
 
@@ -175,12 +169,9 @@ internal sealed partial record NodeProcess(int Id, bool IsPaused)
             : null;
     }
 
-    [LibraryImport("libc", EntryPoint = "kill")]
-    private static partial int Signal(int pid, int signal);
-
     private void Send(int signal)
     {
-        if (Signal(Id, signal) != 0 && Inspect(Id) is not null)
+        if (ProcessSignals.Send(Id, signal) != 0 && Inspect(Id) is not null)
         {
             throw new ClusterException(
                 $"You may not signal process {Id}: run this as the user who started the cluster."

@@ -1,17 +1,15 @@
 using System.ComponentModel;
 using System.Diagnostics;
+using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Locks;
 
 /// <summary>Runs a child process as a shell would, and kills it when its lock is lost.</summary>
 internal static partial class ChildProcess
 {
-    public const int KillSignal = 9;
-
     private const int OrphanPollMs = 50;
     private const int BrokenPipeSignal = 13;
     private const int AlarmSignal = 14;
-    private const int TerminateSignal = 15;
 
     /// <summary>SIG_IGN.</summary>
     private const nint IgnoreHandler = 1;
@@ -26,8 +24,6 @@ internal static partial class ChildProcess
     private static int UserSignal1 => OperatingSystem.IsLinux() ? 10 : 30;
 
     private static int UserSignal2 => OperatingSystem.IsLinux() ? 12 : 31;
-
-    private static int StopSignal => OperatingSystem.IsLinux() ? 19 : 17;
 
     private static int TerminalStopSignal => OperatingSystem.IsLinux() ? 20 : 18;
 
@@ -60,7 +56,7 @@ internal static partial class ChildProcess
             using Process process = Start(start);
             using IDisposable? reaping = orphans?.StartReaping(process.Id);
             using CancellationTokenRegistration forwarding = terminated.Token.Register(() =>
-                SignalTree(process, orphans, TerminateSignal)
+                SignalTree(process, orphans, ProcessSignals.Terminate)
             );
             using var end = CancellationTokenSource.CreateLinkedTokenSource(lost);
             using CancellationTokenRegistration grace = interrupted.Register(() =>
@@ -79,7 +75,7 @@ internal static partial class ChildProcess
                 // Kill reads all of /proc for each descendant, which can take seconds. Halt the processes first, so
                 // that none of them still works while the next client holds the lock. Unless kvctl adopts orphans, the
                 // processes must stay alive for Kill to find their children.
-                SignalTree(process, orphans, orphans is null ? StopSignal : KillSignal);
+                SignalTree(process, orphans, orphans is null ? ProcessSignals.Stop : ProcessSignals.Kill);
                 try
                 {
                     process.Kill(entireProcessTree: true);
@@ -141,7 +137,7 @@ internal static partial class ChildProcess
 
         while (left.TryDequeue(out int id))
         {
-            _ = Signal(id, signal);
+            _ = ProcessSignals.Send(id, signal);
             foreach (string child in children[$"{id}"])
             {
                 left.Enqueue(int.Parse(Path.GetFileName(child)));
@@ -180,10 +176,6 @@ internal static partial class ChildProcess
 
         return Process.Start(start)!;
     }
-
-    /// <returns>0 if the signal was sent. The process may have just ended, or belong to another user.</returns>
-    [LibraryImport("libc", EntryPoint = "kill")]
-    public static partial int Signal(int processId, int signal);
 
     [LibraryImport("libc", EntryPoint = "signal")]
     private static partial nint SetHandler(int signal, nint handler);

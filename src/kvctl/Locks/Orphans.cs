@@ -1,3 +1,5 @@
+using RaftStore.Kvctl.Terminal;
+
 namespace RaftStore.Kvctl.Locks;
 
 /// <summary>
@@ -64,7 +66,7 @@ internal sealed partial class Orphans
     {
         lock (_reaping)
         {
-            while (Find().Where(id => ChildProcess.Signal(id, ChildProcess.KillSignal) == 0).ToList() is [_, ..] killed)
+            while (Find().Where(id => ProcessSignals.Send(id, ProcessSignals.Kill) == 0).ToList() is [_, ..] killed)
             {
                 killed.ForEach(id => _ = Wait(id, status: 0, options: 0));
             }
