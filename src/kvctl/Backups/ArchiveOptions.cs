@@ -85,6 +85,28 @@ internal sealed class ArchiveOptions
         return session.ReadProgress(read => $"read {read} of {Math.Max(read, totalMiB)} MiB", cancellationToken);
     }
 
+    /// <summary>Restores a store in memory, and notes the progress and the warnings. Blocks.</summary>
+    public static RestoredStore Restore(
+        Session session,
+        BackupArchive archive,
+        BackupCatalog catalog,
+        RestorePoint point,
+        CancellationToken cancellationToken
+    )
+    {
+        // For a time, the plan also lists later files. They are left out of the estimate of how much will be read.
+        IEnumerable<ArchiveFile> files = catalog
+            .Plan(point)
+            .Where(file => point.Time is null || file.Time <= point.Time);
+        RestoredStore restored = archive.Restore(catalog, point, Progress(session, files, cancellationToken));
+        foreach (string warning in restored.Warnings)
+        {
+            session.Note(warning);
+        }
+
+        return restored;
+    }
+
     public void AddTo(Command command)
     {
         foreach (Option option in All)
@@ -125,30 +147,6 @@ internal sealed class ArchiveOptions
             versionAt
         );
     }
-
-    /// <summary>Opens the target and lists its files. Turns a failure into a message and an exit code.</summary>
-    public Task<int> RunAsync(
-        Session session,
-        string target,
-        Func<BackupArchive, BackupCatalog[], int> run,
-        CancellationToken cancellationToken
-    ) =>
-        Task.Run(
-            () =>
-            {
-                ClusterId? chosen = SourceCluster(session);
-                try
-                {
-                    using BackupArchive archive = Open(session, target, cancellationToken);
-                    return run(archive, Catalogs(archive, chosen));
-                }
-                catch (BackupException failure)
-                {
-                    return Report(session, failure);
-                }
-            },
-            cancellationToken
-        );
 
     /// <summary>Lists the files of one cluster, or of all if none is chosen. Blocks.</summary>
     /// <returns>At least one catalog.</returns>

@@ -5,6 +5,7 @@ using RaftStore.Kv.Tables;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Snapshots;
 using RaftStore.Kvctl.Terminal;
+using RaftStore.Raft;
 
 namespace RaftStore.Kvctl.Backups;
 
@@ -143,11 +144,28 @@ internal sealed class BackupCommand
         return command;
     }
 
+    /// <summary>Opens the target and lists its files. Turns a failure into a message and an exit code.</summary>
     private Task<int> RunAsync(
         Session session,
         Func<BackupArchive, BackupCatalog[], int> run,
         CancellationToken cancellationToken
-    ) => _archive.RunAsync(session, _target.GetValue(session), run, cancellationToken);
+    ) =>
+        Task.Run(
+            () =>
+            {
+                ClusterId? chosen = _archive.SourceCluster(session);
+                try
+                {
+                    using BackupArchive archive = _archive.Open(session, _target.GetValue(session), cancellationToken);
+                    return run(archive, ArchiveOptions.Catalogs(archive, chosen));
+                }
+                catch (BackupException failure)
+                {
+                    return ArchiveOptions.Report(session, failure);
+                }
+            },
+            cancellationToken
+        );
 
     private async Task<int> ShowStatusAsync(Session session, CancellationToken cancellationToken)
     {
@@ -337,16 +355,10 @@ internal sealed class BackupCommand
         CancellationToken cancellationToken
     )
     {
-        // For --time, the plan also lists later files. They are left out of the estimate of how much will be read.
-        Action<int> progress = ArchiveOptions.Progress(
-            session,
-            catalog.Plan(point).Where(file => point.Time is null || file.Time <= point.Time),
-            cancellationToken
-        );
         RestoredStore restored;
         try
         {
-            restored = archive.Restore(catalog, point, progress);
+            restored = ArchiveOptions.Restore(session, archive, catalog, point, cancellationToken);
         }
         catch (BackupException refusal) when (refusal.Error is BackupError.Unreadable or BackupError.InDoubt)
         {
@@ -363,11 +375,6 @@ internal sealed class BackupCommand
         }
 
         using KvStore store = restored.Store;
-        foreach (string warning in restored.Warnings)
-        {
-            session.Note(warning);
-        }
-
         if (point.Revision != long.MaxValue && !session.IsJson)
         {
             session.Note(

@@ -187,16 +187,7 @@ internal sealed class BackupRevert(Session session, KeyRange range) : IRevert
             KeysOnly = true,
             Now = DateTime.UtcNow,
         };
-
-        // These files only give the total size for the progress notes.
-        IEnumerable<ArchiveFile> files = catalog
-            .Plan(point)
-            .Where(file => point.Time is null || file.Time <= point.Time);
-        RestoredStore restored = archive.Restore(
-            catalog,
-            point,
-            ArchiveOptions.Progress(session, files, cancellationToken)
-        );
+        RestoredStore restored = ArchiveOptions.Restore(session, archive, catalog, point, cancellationToken);
         using Kv.Store.KvStore store = restored.Store;
         using Kv.Reads.KvReader reader = store.OpenReader()!;
         KvRange keys = range.IsOneKey ? KvRange.Only(range.Start.Memory) : KvRange.Prefix(range.Start.Memory);
@@ -207,11 +198,6 @@ internal sealed class BackupRevert(Session session, KeyRange range) : IRevert
                 .Items()
                 .Select(item => new StoreEntry(item.Key, item.Value) { Lease = item.Lease }),
         ];
-        foreach (string warning in restored.Warnings)
-        {
-            session.Note(warning);
-        }
-
         if (!session.IsJson)
         {
             session.Note(
