@@ -101,7 +101,7 @@ public sealed class BackupKeys
     }
 
     /// <summary>True if the key file has the key with that id.</summary>
-    public bool Has(string id) => Array.Exists(_secrets, secret => secret.Id == id);
+    public bool Has(string id) => Ids.Contains(id);
 
     /// <summary>
     /// Opens an encrypted file. Reads from the returned file throw <see cref="FormatException"/> if the bytes fail

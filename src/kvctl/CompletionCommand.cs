@@ -60,8 +60,7 @@ internal static class CompletionCommand
     /// <param name="typed">The line up to the cursor, with the program's name.</param>
     public static void Suggest(RootCommand root, string typed, CommandIo io)
     {
-        int program = typed.IndexOf(' ');
-        string rest = program < 0 ? "" : typed[(program + 1)..];
+        string rest = typed.Split(' ', 2) is [_, var arguments] ? arguments : "";
         foreach (CompletionItem item in root.Parse(rest).GetCompletions(rest.Length))
         {
             io.Write((item.InsertText ?? item.Label) + "\n");

@@ -92,15 +92,14 @@ internal static class SettingsCommand
         Dictionary<string, string> changes = [];
         foreach (string argument in arguments)
         {
-            int equals = argument.IndexOf('=');
-            if (equals <= 0 || equals == argument.Length - 1)
+            if (argument.Split('=', 2) is not [{ Length: > 0 } name, { Length: > 0 } value])
             {
                 throw new UsageException($"'{argument}' is not NAME=VALUE, such as quotaBytes=4GiB");
             }
 
-            if (!changes.TryAdd(argument[..equals], ToBytes(argument[(equals + 1)..])))
+            if (!changes.TryAdd(name, ToBytes(value)))
             {
-                throw new UsageException($"'{argument[..equals]}' is given twice");
+                throw new UsageException($"'{name}' is given twice");
             }
         }
 

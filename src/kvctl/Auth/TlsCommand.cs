@@ -88,21 +88,14 @@ internal static class TlsCommand
         command.SetAction(isWrite: false, (session, _) =>
         {
             int validDays = days.GetRequiredValue(session);
-            IssueAll(session, directory.GetValue(session), session.Parsed.GetValue(names)!, (ca, path, name) =>
-                issue(session, ca, path, name, validDays)
-            );
+            IssueAll(session, directory.GetValue(session), session.Parsed.GetValue(names)!, validDays, issue);
             return Task.FromResult(ExitCode.Ok);
         });
         return command;
     }
 
     /// <summary>Loads or creates the CA in a directory, and calls <paramref name="issue"/> for each name.</summary>
-    private static void IssueAll(
-        Session session,
-        string directory,
-        string[] names,
-        Action<X509Certificate2, string, string> issue
-    )
+    private static void IssueAll(Session session, string directory, string[] names, int days, IssueAction issue)
     {
         try
         {
@@ -117,7 +110,7 @@ internal static class TlsCommand
                     );
                 }
 
-                issue(ca, directory, name);
+                issue(session, ca, directory, name, days);
             }
 
             session.Print($"{Path.Combine(directory, "ca.crt")} and certificates for {string.Join(", ", names)}\n");
@@ -139,12 +132,7 @@ internal static class TlsCommand
             using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
             CertificateRequest request = new("CN=RaftStore CA", key, HashAlgorithmName.SHA256);
             request.CertificateExtensions.Add(
-                new X509BasicConstraintsExtension(
-                    certificateAuthority: true,
-                    hasPathLengthConstraint: true,
-                    pathLengthConstraint: 0,
-                    critical: true
-                )
+                X509BasicConstraintsExtension.CreateForCertificateAuthority(pathLengthConstraint: 0)
             );
             request.CertificateExtensions.Add(
                 new X509KeyUsageExtension(X509KeyUsageFlags.KeyCertSign | X509KeyUsageFlags.CrlSign, critical: true)
@@ -154,7 +142,7 @@ internal static class TlsCommand
             );
             DateTimeOffset from = DateTimeOffset.UtcNow - ClockSkew;
             using X509Certificate2 certificate = request.CreateSelfSigned(from, from.AddYears(CaYears));
-            Save(path, certificate.ExportCertificatePem(), key);
+            Save(path, certificate, key);
         }
 
         try
@@ -210,14 +198,7 @@ internal static class TlsCommand
             request.CertificateExtensions.Add(alternatives.Build());
         }
 
-        request.CertificateExtensions.Add(
-            new X509BasicConstraintsExtension(
-                certificateAuthority: false,
-                hasPathLengthConstraint: false,
-                pathLengthConstraint: 0,
-                critical: true
-            )
-        );
+        request.CertificateExtensions.Add(X509BasicConstraintsExtension.CreateForEndEntity(critical: true));
         request.CertificateExtensions.Add(
             new X509KeyUsageExtension(X509KeyUsageFlags.DigitalSignature, critical: true)
         );
@@ -241,7 +222,7 @@ internal static class TlsCommand
                 until < ca.NotAfter ? until : ca.NotAfter,
                 RandomNumberGenerator.GetBytes(SerialNumberBytes)
             );
-            Save(path, certificate.ExportCertificatePem(), key);
+            Save(path, certificate, key);
         }
         catch (ArgumentException)
         {
@@ -255,13 +236,13 @@ internal static class TlsCommand
     /// Writes the private key before the certificate, so that no certificate exists without its key. Only the file's
     /// owner can read the key.
     /// </summary>
-    private static void Save(string path, string certificate, ECDsa key)
+    private static void Save(string path, X509Certificate2 certificate, ECDsa key)
     {
         using (StreamWriter writer = new(LocalDisk.CreateSecret(path + ".key")))
         {
             writer.WriteLine(key.ExportPkcs8PrivateKeyPem());
         }
 
-        File.WriteAllText(path + ".crt", certificate + "\n");
+        File.WriteAllText(path + ".crt", certificate.ExportCertificatePem() + "\n");
     }
 }

@@ -104,7 +104,7 @@ internal sealed class BatchPipeline(Func<List<ImportChange>, Task<long?>> commit
             }
             catch (Exception other) when (other is RaftStoreException or OperationCanceledException)
             {
-                if (MayBeApplied(other) && !MayBeApplied(reported))
+                if (other.MayHaveBeenApplied() && !reported.MayHaveBeenApplied())
                 {
                     reported = other;
                 }
@@ -113,9 +113,6 @@ internal sealed class BatchPipeline(Func<List<ImportChange>, Task<long?>> commit
 
         return reported;
     }
-
-    private static bool MayBeApplied(Exception failure) =>
-        failure is IRaftStoreFailure { Outcome: not WriteOutcome.NotApplied };
 
     private bool MustWait(List<ImportChange> batch, long bytes)
     {
@@ -142,7 +139,7 @@ internal sealed class BatchPipeline(Func<List<ImportChange>, Task<long?>> commit
 
     private async Task RepeatAloneAsync(List<ImportChange> batch, RaftStoreException failure)
     {
-        if (MayBeApplied(failure))
+        if (failure.MayHaveBeenApplied())
         {
             batch.ForEach(change => _unsettled[change.Key] = failure);
         }
@@ -153,7 +150,7 @@ internal sealed class BatchPipeline(Func<List<ImportChange>, Task<long?>> commit
         {
             Count(batch, await commit(batch));
         }
-        catch (RaftStoreException) when (MayBeApplied(failure))
+        catch (RaftStoreException) when (failure.MayHaveBeenApplied())
         {
             throw failure;
         }

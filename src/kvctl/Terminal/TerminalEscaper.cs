@@ -42,7 +42,7 @@ internal static class TerminalEscaper
             }
             else
             {
-                Append(text, rune, keepsLines);
+                text.Append(Escape(rune, keepsLines));
             }
 
             bytes = bytes[length..];
@@ -51,48 +51,20 @@ internal static class TerminalEscaper
         return text.ToString();
     }
 
-    private static void Append(StringBuilder text, Rune rune, bool keepsLines)
-    {
-        switch (rune.Value)
+    private static string Escape(Rune rune, bool keepsLines) =>
+        rune.Value switch
         {
-            case '\n' or '\t' when keepsLines:
-                text.Append((char)rune.Value);
-                break;
-            case '\n':
-                text.Append("\\n");
-                break;
-            case '\r':
-                text.Append("\\r");
-                break;
-            case '\t':
-                text.Append("\\t");
-                break;
-            case '\\' when !keepsLines:
-                text.Append("\\\\");
-                break;
-            default:
-                if (IsUnsafe(rune))
-                {
-                    text.Append($"\\u{{{rune.Value:x}}}");
-                }
-                else
-                {
-                    text.Append(rune.ToString());
-                }
-
-                break;
-        }
-    }
+            '\n' or '\t' when keepsLines => rune.ToString(),
+            '\n' => "\\n",
+            '\r' => "\\r",
+            '\t' => "\\t",
+            '\\' when !keepsLines => "\\\\",
+            _ when IsUnsafe(rune) => $"\\u{{{rune.Value:x}}}",
+            _ => rune.ToString(),
+        };
 
     /// <summary>Control characters (C0, DEL, C1), and Unicode bidirectional formatting characters.</summary>
     private static bool IsUnsafe(Rune rune) =>
-        rune.Value < 0x20
-        || rune.Value
-            is (>= 0x7F and <= 0x9F)
-                or (>= 0x202A and <= 0x202E)
-                or (>= 0x2066 and <= 0x2069)
-                or 0x200E
-                or 0x200F
-                or 0x2028
-                or 0x2029;
+        Rune.IsControl(rune)
+        || rune.Value is (>= 0x202A and <= 0x202E) or (>= 0x2066 and <= 0x2069) or 0x200E or 0x200F or 0x2028 or 0x2029;
 }
