@@ -81,12 +81,13 @@ internal static class TopCommand
             return view.ReportUnreachable(session, "top");
         }
 
-        Dictionary<string, (long Revision, long At)> before = RevisionsIn(view);
         for (int i = 1; ; i++)
         {
+            long start = Stopwatch.GetTimestamp();
+            Dictionary<string, long> before = RevisionsIn(view);
             await Task.Delay(i == 1 && pause > FirstInterval ? FirstInterval : pause, cancellationToken);
             view = await ClusterView.TakeAsync(session, cancellationToken);
-            long now = Stopwatch.GetTimestamp();
+            TimeSpan elapsed = Stopwatch.GetElapsedTime(start);
             if (session.Io.IsOutputTerminal)
             {
                 session.Io.Output.Write(ClearScreen);
@@ -96,7 +97,7 @@ internal static class TopCommand
             TablePrinter.Print(
                 session.Io,
                 Headings,
-                view.Rows.Select(row => Cells(row, view, before, now)),
+                view.Rows.Select(row => Cells(row, view, before, elapsed)),
                 OptionalColumns
             );
             foreach (MemberRow row in view.Rows.Where(row => row.Status?.Queued is { Count: > 0 }))
@@ -113,37 +114,27 @@ internal static class TopCommand
             {
                 return view.HasReachableLeader ? ExitCode.Ok : ExitCode.Unavailable;
             }
-
-            before = RevisionsIn(view);
         }
     }
 
     /// <summary>
-    /// The store's revision on each node, and when it was read. A status without the number of keys is skipped, because
-    /// a node that loads a snapshot omits its revision too.
+    /// The store's revision on each node. A status without the number of keys is skipped, because a node that loads a
+    /// snapshot omits its revision too.
     /// </summary>
-    private static Dictionary<string, (long Revision, long At)> RevisionsIn(ClusterView view)
-    {
-        long now = Stopwatch.GetTimestamp();
-        return view
+    private static Dictionary<string, long> RevisionsIn(ClusterView view) =>
+        view
             .Rows.Where(row => row.Status?.Keys is not null)
             .DistinctBy(row => row.Address)
-            .ToDictionary(row => row.Address!, row => (row.Status!.Revision, now));
-    }
+            .ToDictionary(row => row.Address!, row => row.Status!.Revision);
 
-    private static string[] Cells(
-        MemberRow row,
-        ClusterView view,
-        Dictionary<string, (long Revision, long At)> before,
-        long now
-    )
+    private static string[] Cells(MemberRow row, ClusterView view, Dictionary<string, long> before, TimeSpan elapsed)
     {
         NodeStatus? status = row.RunningStatus;
         string writes = "";
-        if (status?.Keys is not null && before.TryGetValue(row.Address ?? "", out (long Revision, long At) last))
+        if (status?.Keys is not null && before.TryGetValue(row.Address ?? "", out long lastRevision))
         {
-            long newRevisions = Math.Max(0, status.Revision - last.Revision);
-            writes = Math.Round(newRevisions / Stopwatch.GetElapsedTime(last.At, now).TotalSeconds).ToString();
+            long newRevisions = Math.Max(0, status.Revision - lastRevision);
+            writes = Math.Round(newRevisions / elapsed.TotalSeconds).ToString();
         }
 
         return

@@ -60,7 +60,7 @@ internal static class DebugCommand
             return view.ReportUnreachable(session, "debug bundle");
         }
 
-        view = new ClusterView(view.ClusterId, view.Cluster, [.. view.Rows.Select(Redact)], view.ForeignNodes);
+        view = view with { Rows = [.. view.Rows.Select(Redact)] };
         DoctorReport diagnosis = new(view);
         using HttpClient http = new(DirectHandler.Create(session.Tls))
         {

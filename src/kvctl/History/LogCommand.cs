@@ -145,7 +145,7 @@ internal sealed class LogCommand
             ?? (session.Io.IsOutputTerminal && !session.IsJson ? TerminalRevisions : long.MaxValue);
         long? since = await _since.ResolveAsync(session, cancellationToken);
         long? until = await _until.ResolveAsync(session, cancellationToken);
-        if (since is not null && until is not null && since > until)
+        if (since > until)
         {
             throw new UsageException("--since must come before --until");
         }

@@ -48,18 +48,16 @@ internal static class ListCommand
                 session.Refuse("with --count", limit, reverse);
             }
 
-            long? limitValue = limit.GetValue(session);
-            long? past = await at.ResolveAsync(session, cancellationToken);
             var options = new ListOptions
             {
                 KeysOnly = keysOnly.GetValue(session),
                 Consistency = session.Consistency,
-                Revision = past,
                 Reverse = reverse.GetValue(session),
-                Limit = limitValue,
+                Limit = limit.GetValue(session),
+                Revision = await at.ResolveAsync(session, cancellationToken),
             };
             return count.GetValue(session)
-                ? await CountAsync(session, range, past, cancellationToken)
+                ? await CountAsync(session, range, options, cancellationToken)
                 : await ListAsync(session, range, options, cancellationToken);
         });
         return command;
@@ -110,15 +108,11 @@ internal static class ListCommand
     private static async Task<int> CountAsync(
         Session session,
         KeyRange range,
-        long? revision,
+        ListOptions options,
         CancellationToken cancellationToken
     )
     {
-        long count = await session.Client.CountAsync(
-            range,
-            new ListOptions { Consistency = session.Consistency, Revision = revision },
-            cancellationToken
-        );
+        long count = await session.Client.CountAsync(range, options, cancellationToken);
         session.Print(new(count), KeysJson.Default.CountOutput, $"{count}\n");
         return ExitCode.Ok;
     }

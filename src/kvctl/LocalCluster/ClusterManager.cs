@@ -43,7 +43,7 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
                 $"{_cluster.Root} holds a cluster without TLS. To delete it and its data:  {context.Invocation} wipe"
             );
         }
-        else if (wanted is not null && _cluster.Voters.Length > wanted)
+        else if (_cluster.Voters.Length > wanted)
         {
             string another = ShellSyntax.WithVariable("DATA_DIR", $"{_cluster.Root}-{wanted}", context.CommandName);
             throw ClusterException.Usage(
@@ -73,7 +73,7 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
         Array.ForEach([.. _cluster.Nodes.OrderBy(node => !Directory.Exists(_cluster.Data(node)))], supervisor.Launch);
         await supervisor.WaitUntilReadyAsync(_cluster.Nodes);
         _cluster.MarkBootstrapped();
-        while (wanted is not null && _cluster.Voters.Length < wanted)
+        while (_cluster.Voters.Length < wanted)
         {
             await Membership.AddNodeAsync(isReadReplica: false);
         }

@@ -76,16 +76,15 @@ internal static class NdjsonFormat
                     ),
                     null
                 ),
-                "base64" => (new ImportChange(key.GetBytesFromBase64(), value.GetBytesFromBase64()), null),
 
                 // The HTTP API's items have no encoding, and are base64. But a handwritten key such as "name" is valid
                 // base64 too, and decodes to garbage. So assume base64 only for an item of the API, which has a
                 // modRevision, or for a key that decodes to text.
-                null when item.TryGetProperty("modRevision", out _) || Utf8.IsValid(key.GetBytesFromBase64()) => (
-                    new ImportChange(key.GetBytesFromBase64(), value.GetBytesFromBase64()),
-                    null
+                null when !item.TryGetProperty("modRevision", out _) && !Utf8.IsValid(key.GetBytesFromBase64()) => (
+                    null,
+                    "needs an \"encoding\": \"utf8\" for plain text, or \"base64\""
                 ),
-                null => (null, "needs an \"encoding\": \"utf8\" for plain text, or \"base64\""),
+                "base64" or null => (new ImportChange(key.GetBytesFromBase64(), value.GetBytesFromBase64()), null),
                 _ => (null, "has an unknown \"encoding\"; use \"utf8\" or \"base64\""),
             };
         }

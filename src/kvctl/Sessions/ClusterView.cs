@@ -10,26 +10,18 @@ namespace RaftStore.Kvctl.Sessions;
 /// members that no endpoint covered. The responses are then merged into one row per member. An endpoint that belongs to
 /// another cluster is "foreign", and gets no row.
 /// </remarks>
-internal sealed class ClusterView(
-    string? clusterId,
-    ClusterStatus? cluster,
-    IReadOnlyList<MemberRow> rows,
-    IReadOnlyList<ForeignNode> foreignNodes
+/// <param name="ClusterId">The id of the cluster that is shown; null if no node knows one.</param>
+/// <param name="Cluster">The members, from the leader if possible; null if no node returned them.</param>
+/// <param name="Rows">The members, sorted by name, followed by the endpoints that belong to no member.</param>
+/// <param name="ForeignNodes">The endpoints at which a node of another cluster responds.</param>
+internal sealed record ClusterView(
+    string? ClusterId,
+    ClusterStatus? Cluster,
+    IReadOnlyList<MemberRow> Rows,
+    IReadOnlyList<ForeignNode> ForeignNodes
 )
 {
     private static readonly TimeSpan MaxFirstTimeout = TimeSpan.FromSeconds(8);
-
-    /// <summary>The id of the cluster that is shown; null if no node knows one.</summary>
-    public string? ClusterId => clusterId;
-
-    /// <summary>The members, from the leader if possible; null if no node returned them.</summary>
-    public ClusterStatus? Cluster => cluster;
-
-    /// <summary>The members, sorted by name, followed by the endpoints that belong to no member.</summary>
-    public IReadOnlyList<MemberRow> Rows => rows;
-
-    /// <summary>The endpoints at which a node of another cluster responds.</summary>
-    public IReadOnlyList<ForeignNode> ForeignNodes => foreignNodes;
 
     public bool HasReachableNode => Rows.Any(row => row.Status is not null);
 

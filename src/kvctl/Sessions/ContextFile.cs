@@ -42,10 +42,10 @@ internal sealed class ContextFile
     /// <summary>The names of all contexts, sorted.</summary>
     public IReadOnlyList<string> Names => [.. Contexts.Select(context => context.Key).Order(StringComparer.Ordinal)];
 
-    private JsonObject Contexts => GetOrAddObject("contexts");
+    private JsonObject Contexts => GetOrAddObject(_root, "contexts");
 
     /// <summary>The tokens saved by <c>kvctl login</c>, keyed by node address.</summary>
-    private JsonObject Tokens => GetOrAddObject("tokens");
+    private JsonObject Tokens => GetOrAddObject(_root, "tokens");
 
     /// <summary>
     /// Reads <c>$XDG_CONFIG_HOME/kvctl/contexts.json</c>, or <c>~/.config/kvctl/contexts.json</c>; a missing file has
@@ -97,12 +97,7 @@ internal sealed class ContextFile
     /// <summary>Adds a context, or updates the existing context with that name.</summary>
     public void Set(string name, SavedContext context)
     {
-        if (Contexts[name] is not JsonObject saved)
-        {
-            saved = [];
-            Contexts[name] = saved;
-        }
-
+        JsonObject saved = GetOrAddObject(Contexts, name);
         saved["endpoints"] = context.Endpoints;
         saved["clusterId"] = context.ClusterId;
         saved["cacert"] = context.CaFile;
@@ -192,12 +187,12 @@ internal sealed class ContextFile
         }
     }
 
-    private JsonObject GetOrAddObject(string name)
+    private static JsonObject GetOrAddObject(JsonObject parent, string name)
     {
-        if (_root[name] is not JsonObject part)
+        if (parent[name] is not JsonObject part)
         {
             part = [];
-            _root[name] = part;
+            parent[name] = part;
         }
 
         return part;

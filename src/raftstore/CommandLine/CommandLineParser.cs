@@ -8,26 +8,8 @@ namespace RaftStore.Daemon.CommandLine;
 /// <summary>
 /// Parses the command line into name-value pairs. <see cref="SettingsLoader"/> interprets the values.
 /// </summary>
-internal sealed class CommandLineParser
+internal static class CommandLineParser
 {
-    private readonly RootCommand _root = [];
-    private readonly List<Option> _options = [];
-
-    /// <summary>Creates an option for each flag in <see cref="FlagSet.All"/>.</summary>
-    public CommandLineParser()
-    {
-        foreach (FlagDefinition flag in FlagSet.All)
-        {
-            _options.Add(
-                flag.IsSwitch
-                    ? new Option<bool>("--" + flag.Name)
-                    : new Option<string>("--" + flag.Name) { HelpName = flag.Placeholder }
-            );
-        }
-
-        _options.ForEach(_root.Add);
-    }
-
     /// <summary>Says that an option has no value, or several; null for any other error.</summary>
     public static string? DescribeValueCount(ParseError error) =>
         error.SymbolResult switch
@@ -45,7 +27,11 @@ internal sealed class CommandLineParser
     /// the version.
     /// </returns>
     /// <exception cref="SettingsException">An argument is unknown, has no value, or is given twice.</exception>
-    public bool Parse(IReadOnlyList<string> arguments, List<(string Name, string Text)> values, TextWriter output)
+    public static bool Parse(
+        IReadOnlyList<string> arguments,
+        List<(string Name, string Text)> values,
+        TextWriter output
+    )
     {
         // Pass the empty value of "--zone=" as a separate argument, or System.CommandLine would use the next argument
         // as the value.
@@ -53,7 +39,9 @@ internal sealed class CommandLineParser
         [
             .. arguments.SelectMany<string, string>(argument => argument == "--zone=" ? ["--zone", ""] : [argument]),
         ];
-        ParseResult result = _root.Parse(
+        Option[] options = [.. FlagSet.All.Select(OptionFor)];
+        RootCommand root = [.. options];
+        ParseResult result = root.Parse(
             arguments,
             new ParserConfiguration { ResponseFileTokenReplacer = null, EnablePosixBundling = false }
         );
@@ -84,7 +72,7 @@ internal sealed class CommandLineParser
             return true;
         }
 
-        foreach (Option option in _options.Where(option => result.GetResult(option) is { Implicit: false }))
+        foreach (Option option in options.Where(option => result.GetResult(option) is { Implicit: false }))
         {
             string name = option.Name[2..];
             string text = option is Option<bool> isOn
@@ -100,4 +88,9 @@ internal sealed class CommandLineParser
 
         return false;
     }
+
+    private static Option OptionFor(FlagDefinition flag) =>
+        flag.IsSwitch
+            ? new Option<bool>("--" + flag.Name)
+            : new Option<string>("--" + flag.Name) { HelpName = flag.Placeholder };
 }

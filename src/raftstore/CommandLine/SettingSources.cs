@@ -32,7 +32,7 @@ internal static partial class SettingSources
     )
     {
         List<(string Name, string Text)> given = [];
-        if (new CommandLineParser().Parse(arguments, given, output))
+        if (CommandLineParser.Parse(arguments, given, output))
         {
             return null;
         }

@@ -176,7 +176,7 @@ internal static class RecoverCommand
 
         // --before-entry must name an entry in the log, or the first entry that the damage may have lost.
         long maxBeforeIndex = mayLoseEntries ? state.Last.Index + 1 : state.Last.Index;
-        if (beforeIndex is not null && (beforeIndex <= state.Snapshot.Index || beforeIndex > maxBeforeIndex))
+        if (beforeIndex <= state.Snapshot.Index || beforeIndex > maxBeforeIndex)
         {
             throw new SettingsException(
                 $"{Name}: this directory's log has the entries after {state.Snapshot.Index}, up to {state.Last.Index}, so it cannot stop before {beforeIndex}. "
