@@ -169,24 +169,27 @@ public sealed class FairQueuingTests
         MemoryPool memory = server.Service<MemoryBudget>().Transfers;
         Action release = TakeAll(server, "writes");
         List<Task> puts = [];
-        while (await IsQueuedAsync(greedy)) { }
+        while (!puts.Exists(put => put.IsCompleted))
+        {
+            await SendAsync(greedy);
+        }
 
-        bool isQueued = await IsQueuedAsync(modest);
+        await SendAsync(modest);
         release();
         await Task.WhenAll(puts)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
 
-        Assert.True(isQueued && puts[^1].IsCompletedSuccessfully);
+        Assert.Contains(puts, put => put.IsFaulted);
+        await puts[^1];
 
-        async Task<bool> IsQueuedAsync(EtcdCaller caller)
+        // A put that is still arriving may be refused in favor of a later one, so all of them are counted.
+        async Task SendAsync(EtcdCaller caller)
         {
-            long before = memory.ReservedBytes(MemoryUse.Request);
-            Task put = caller.PutAsync("x", new string('x', 1_000_000));
-            puts.Add(put);
-            await Eventually.HoldsAsync("the put is queued or refused", () =>
-                put.IsCompleted || memory.ReservedBytes(MemoryUse.Request) > before
+            const int valueBytes = 1_000_000;
+            puts.Add(caller.PutAsync("x", new string('x', valueBytes)));
+            await Eventually.HoldsAsync("every put has its memory or is refused", () =>
+                memory.ReservedBytes(MemoryUse.Request) / valueBytes == puts.Count(put => !put.IsCompleted)
             );
-            return !put.IsCompleted;
         }
     }
 
