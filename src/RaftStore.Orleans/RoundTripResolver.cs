@@ -15,6 +15,7 @@ namespace RaftStore.Orleans;
 /// <param name="binder">Orleans' binder, which writes any type's name, but reads only those that it allows.</param>
 [UnconditionalSuppressMessage("Trimming", "IL2026", Justification = "Json.NET cannot be trimmed.")]
 [UnconditionalSuppressMessage("Trimming", "IL2072", Justification = "Json.NET cannot be trimmed.")]
+[UnconditionalSuppressMessage("Trimming", "IL2075", Justification = "Json.NET cannot be trimmed.")]
 internal sealed class RoundTripResolver(ISerializationBinder binder) : DefaultContractResolver, ISerializationBinder
 {
     public Type BindToType(string? assemblyName, string typeName) => binder.BindToType(assemblyName, typeName);

@@ -137,6 +137,16 @@ public sealed class SettingsApiTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task LongestKey_WithTheLongestValue_IsRefusedAsTooLarge()
+    {
+        await PatchAsync("""{"valueBytesMax":16777216}""");
+
+        using HttpResponseMessage response = await PutAsync(new string('k', 64 << 10), 16 << 20);
+
+        Assert.Contains("log entry", await ProblemAssert.IsAsync(ProblemType.ValueTooLarge, response));
+    }
+
+    [Fact]
     public async Task Quota_Reached_Is507AndDeletesStillWork()
     {
         await PatchAsync("""{"quotaBytes":1048576}""");
