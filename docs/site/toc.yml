@@ -63,6 +63,7 @@ items:
   - { name: .NET options and limits, href: ../reference/dotnet.md }
   - { name: etcd compatibility, href: ../reference/etcd.md }
   - { name: "Leaders, members and versions", href: ../reference/cluster.md }
+  - { name: When a node serves, href: ../reference/availability.md }
   - { name: "Certificates, issuers and data keys", href: ../reference/security.md }
   - { name: Packages and the Helm chart, href: ../reference/deployment.md }
   - { name: Backups and restores, href: ../reference/backups.md }

@@ -87,6 +87,9 @@ public sealed record NodeOptions
     /// </summary>
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
+    /// <summary>Where the replica signals its changes, for a host that adds its own; null for a new signal.</summary>
+    public ChangeSignal? Changes { get; init; }
+
     /// <summary>
     /// Reads <see cref="NodeClock.TimeOfDayOffsetMs"/>. If null, this node as the leader does not give the time of day,
     /// which revisions need for their times and authors.

@@ -3,6 +3,7 @@ global using System.Globalization;
 global using System.IO.Pipelines;
 global using System.Text;
 global using System.Text.Json;
+global using RaftStore.Cluster.Hosting;
 global using RaftStore.Cluster.Settings;
 global using RaftStore.Kv.Auth;
 global using RaftStore.Kv.Commands;

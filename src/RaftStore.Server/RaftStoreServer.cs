@@ -1,7 +1,5 @@
 using System.Net.Sockets;
-using System.Runtime.ExceptionServices;
 using Microsoft.AspNetCore.Connections;
-using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Tls;
 using RaftStore.Node;
 using RaftStore.Server.Hosting;
@@ -24,16 +22,10 @@ namespace RaftStore.Server;
 /// </example>
 public sealed class RaftStoreServer : IAsyncDisposable
 {
-    /// <summary>
-    /// How long a stopping node may take to finish pending work. Even if the stop timeout expires, no acknowledged
-    /// write is lost.
-    /// </summary>
-    private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(10);
-
     private readonly ServerSettings _settings;
+    private readonly SystemEnvironment _machine;
     private readonly NodeHost _host;
     private readonly WebApplication _app;
-    private readonly NodeService _node;
     private readonly ILogger _log;
     private readonly Action<Exception>? _onFatal;
     private volatile Exception? _failure;
@@ -50,35 +42,33 @@ public sealed class RaftStoreServer : IAsyncDisposable
         _settings = settings;
         _onFatal = onFatal;
         _log = loggers.CreateLogger("RaftStore.Host");
-        _host = new NodeHost(settings, loggers, OnFatal) { Files = files, Tuning = tuning };
+        _machine = new SystemEnvironment(settings, loggers, files) { Tuning = tuning };
+        _host = new NodeHost(settings, _machine, OnFatal) { Drain = DrainAsync };
         try
         {
-            _app = ServerApp.Build(settings, _host, loggers, web);
+            _app = ServerApp.Build(settings, Node, _machine, loggers, web);
         }
         catch
         {
-            // Stops the timers that reload the certificates.
-            Supervisor.Start(Job.Startup, () => _host.StopAsync(TimeSpan.Zero));
+            _machine.Dispose();
             throw;
         }
 
-        _host.Observer = Services.GetService<INodeObserver>();
+        _machine.Observer = Services.GetService<INodeObserver>();
         if (settings.BackupTarget is not null)
         {
-            _host.FindBootstrapObstacle = new EarlierBackupFinder(_host, settings, _log).FindObstacle;
+            _host.FindBootstrapObstacle = new EarlierBackupFinder(Node, settings, _log).FindObstacle;
         }
-
-        _node = Services.GetRequiredService<NodeService>();
     }
 
     /// <summary>The bound URLs for clients, with their actual ports; at least one.</summary>
     public IReadOnlyList<Uri> ClientUrls { get; private set; } = [];
 
     /// <summary>The bound address for the other nodes, as <c>ADDRESS:PORT</c>.</summary>
-    public string PeerAddress => _host.PeerAddress;
+    public string PeerAddress => _machine.PeerAddress;
 
     /// <summary>Cancelled when the server begins to stop, for any reason.</summary>
-    public CancellationToken Stopping => _host.Stopping;
+    public CancellationToken Stopping => Node.Stopping;
 
     /// <summary>
     /// Completes when the server has stopped and has released its ports and its data directory. The server stops after
@@ -91,11 +81,15 @@ public sealed class RaftStoreServer : IAsyncDisposable
     /// </remarks>
     public Task Completion { get; private set; } = Task.CompletedTask;
 
+    internal NodeHost Host => _host;
+
+    private LocalNode Node => _host.Node;
+
     /// <summary>The server's services.</summary>
     internal IServiceProvider Services => _app.Services;
 
-    /// <inheritdoc cref="ReplicaHost.Supervisor"/>
-    internal Supervisor Supervisor => _host.Supervisor;
+    /// <inheritdoc cref="LocalNode.Supervisor"/>
+    internal Supervisor Supervisor => Node.Supervisor;
 
     /// <inheritdoc cref="NodeHost.WantsToRestart"/>
     internal bool WantsToRestart => _host.WantsToRestart;
@@ -156,7 +150,7 @@ public sealed class RaftStoreServer : IAsyncDisposable
             end.Token.ThrowIfCancellationRequested();
 
             // The services resume on their caller's synchronization context, so keep the application's away from them.
-            await Offload.RunAsync(() => _node.WaitUntilReadyAsync(end.Token)).ConfigureAwait(false);
+            await Offload.RunAsync(() => Node.WaitUntilReadyAsync(end.Token)).ConfigureAwait(false);
 
             // Leave the thread that completes the node's reads. If the application blocked it, the node might never
             // begin to serve HTTP/2.
@@ -174,7 +168,7 @@ public sealed class RaftStoreServer : IAsyncDisposable
     /// </summary>
     public void ReloadCertificates()
     {
-        foreach (TlsFiles files in _host.Certificates)
+        foreach (TlsFiles files in _machine.Certificates)
         {
             Supervisor.TryRun(Job.CertificateReload, files.Reload);
         }
@@ -220,7 +214,7 @@ public sealed class RaftStoreServer : IAsyncDisposable
         {
             ServerLog.StartFailed(server._log, exception);
             server._host.BeginShutdown();
-            await server.ShutDownAsync();
+            await server.CloseAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             throw;
         }
 
@@ -269,9 +263,9 @@ public sealed class RaftStoreServer : IAsyncDisposable
             ServerLog.Insecure(_log);
         }
 
-        if (_host.Files is not PosixFileSystem)
+        if (_machine.Files is not PosixFileSystem)
         {
-            ServerLog.NotForProduction(_log, _host.Files.GetType().Name);
+            ServerLog.NotForProduction(_log, _machine.Files.GetType().Name);
         }
     }
 
@@ -286,55 +280,40 @@ public sealed class RaftStoreServer : IAsyncDisposable
             Supervisor.Start(Job.KeyFileCheck, () => keyFiles.RunAsync(Stopping));
         }
 
-        await _node.CatchUpAsync(Stopping);
+        await Node.WhenRunning.WaitAsync(Stopping);
         backups?.Start();
-        Supervisor.Start(Job.RejoinCleanup, _host.DiscardOldCopyAsync);
         Supervisor.Start(Job.Quota, () => quota.RunAsync(Stopping));
         Supervisor.Start(Job.IssuerRefresh, () => issuers.RunAsync(Stopping));
     }
 
-    /// <summary>Waits until the server begins to stop, and then shuts it down.</summary>
     private async Task RunAsync()
     {
-        // The continuation must not run inline: a fatal error cancels the token on one of the node's threads, and the
-        // shutdown waits for that thread.
-        TaskCompletionSource stopping = new(TaskCreationOptions.RunContinuationsAsynchronously);
-        Stopping.Register(stopping.SetResult);
-        await stopping.Task;
-        ServerLog.Stopping(_log);
-        await ShutDownAsync();
-        if (_failure is { } failure)
-        {
-            ExceptionDispatchInfo.Throw(failure);
-        }
-
-        ServerLog.Stopped(_log, _node.StatusOrNull?.Term ?? 0, _node.StatusOrNull?.AppliedIndex ?? 0);
+        Stopping.Register(() => ServerLog.Stopping(_log));
+        await CloseAsync();
+        ServerLog.Stopped(_log, Node.StatusOrNull?.Term ?? 0, Node.StatusOrNull?.AppliedIndex ?? 0);
     }
 
-    private async Task ShutDownAsync()
+    /// <summary>Waits until the node has stopped, and releases the rest.</summary>
+    private async Task CloseAsync()
     {
-        // Transfer leadership while the last requests finish, so that the clients of the other nodes hardly notice.
-        // After a fatal error, skip the leadership transfer and abort the open requests.
+        await _host.Completion.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        _machine.Dispose();
+        await _app.DisposeAsync();
+        await _host.Completion;
+    }
+
+    /// <summary>After a fatal error, the open requests are aborted.</summary>
+    private async Task DrainAsync(Task transfer)
+    {
         bool hasFailed = _failure is not null;
-        Task transfer = hasFailed ? Task.CompletedTask : _host.TransferLeadershipAsync();
-        try
-        {
-            await _app.StopAsync(new CancellationToken(canceled: hasFailed));
-            await transfer.WaitAsync(StopTimeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            await (Services.GetService<BackupScheduler>()?.StopAsync(isUrgent: hasFailed) ?? Task.CompletedTask);
-            await (hasFailed ? Task.CompletedTask : _host.LeaveIfWantedAsync());
-        }
-        finally
-        {
-            await _host.StopAsync(StopTimeout);
-            await _app.DisposeAsync();
-        }
+        await _app.StopAsync(new CancellationToken(canceled: hasFailed));
+        await transfer;
+        await (Services.GetService<BackupScheduler>()?.StopAsync(isUrgent: hasFailed) ?? Task.CompletedTask);
     }
 
     private void OnFatal(Exception failure)
     {
         _onFatal?.Invoke(failure);
         _failure = failure;
-        _host.BeginShutdown();
     }
 }

@@ -1,7 +1,5 @@
 using System.Net;
-using Microsoft.Extensions.DependencyInjection;
 using RaftStore.Cluster.Faults;
-using RaftStore.Cluster.Hosting;
 using RaftStore.Node;
 using RaftStore.Server;
 using RaftStore.Storage.Files;
@@ -84,7 +82,8 @@ public sealed class RaftStoreTestNode
 
     /// <summary>True once this node has applied the zone of every member.</summary>
     internal bool KnowsAllZones =>
-        _instance?.Host.Replica?.Status.AppliedConfiguration.Members.All(member => member.Zone.Length > 0) == true;
+        _instance?.Server.Host.Node.Replica?.Status.AppliedConfiguration.Members.All(member => member.Zone.Length > 0)
+        == true;
 
     internal string PeerAddress => _options.InitialCluster![Name];
 
@@ -158,7 +157,7 @@ public sealed class RaftStoreTestNode
         try
         {
             TcpRelay relay = new(_clientAddress.Port, server.ClientUrls[0].Port, _link);
-            _instance = new RunningServer(server, server.Services.GetRequiredService<NodeHost>(), relay);
+            _instance = new RunningServer(server, relay);
         }
         catch
         {
@@ -185,7 +184,7 @@ public sealed class RaftStoreTestNode
         {
             // Disconnect the clients first, so that they see a closed connection instead of an error response.
             instance.Relay.Dispose();
-            instance.Host.Fail(new OperationCanceledException("The test killed this node."));
+            instance.Server.Host.Fail(new OperationCanceledException("The test killed this node."));
         }
 
         _instance = null;
@@ -210,7 +209,7 @@ public sealed class RaftStoreTestNode
 
     /// <summary>Drops all messages to and from these nodes, and no others.</summary>
     internal void Drop(string[] peers) =>
-        _instance?.Host.Faults!.Change(_ =>
+        _instance?.Server.Host.Node.Machine.Faults!.Change(_ =>
             FaultPlan.None.With(
                 new(peers, peers, new LinkFault(Drops: true, DelayMs: 0), LogStallMs: null, TickFactor: null)
             )
@@ -219,7 +218,7 @@ public sealed class RaftStoreTestNode
     /// <summary>True if a majority has just confirmed that this node leads.</summary>
     internal async Task<bool> IsLeaderAsync()
     {
-        if (_instance?.Host is not { Replica: { } replica } host)
+        if (_instance?.Server.Host.Node is not { Replica: { } replica } host)
         {
             return false;
         }
@@ -236,5 +235,5 @@ public sealed class RaftStoreTestNode
     /// <summary>
     /// The node's running server; each restart creates a new one. Clients reach the server only through the relay.
     /// </summary>
-    private sealed record RunningServer(RaftStoreServer Server, NodeHost Host, TcpRelay Relay);
+    private sealed record RunningServer(RaftStoreServer Server, TcpRelay Relay);
 }

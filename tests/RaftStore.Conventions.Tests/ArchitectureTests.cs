@@ -57,13 +57,13 @@ public sealed class ArchitectureTests
         Rule.AssertNone(Uses(TypesOf(assembly), AspNetCore));
 
     [Fact]
-    public void Api_NodeHost_IsNotUsed()
+    public void ApisAndServices_NodeHost_IsNotUsed()
     {
         IType[] api = [.. TypesOf("RaftStore.Server").Where(type => type.FullName.StartsWith("RaftStore.Server.Api."))];
 
         Assert.NotEmpty(api);
-        Assert.NotEmpty(Uses(TypesOf("RaftStore.Services"), NodeHost));
-        Rule.AssertNone(Uses(api, NodeHost));
+        Assert.NotEmpty(Uses(TypesOf("RaftStore.Server"), NodeHost));
+        Rule.AssertNone(Uses([.. api, .. TypesOf("RaftStore.Services")], NodeHost));
     }
 
     [Fact]

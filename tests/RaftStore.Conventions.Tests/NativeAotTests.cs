@@ -31,7 +31,7 @@ public sealed class NativeAotTests
         "src/RaftStore.Client/Serialization/StoredMember.cs: RequiresUnreferencedCode",
         "src/RaftStore.Etcd/EtcdModel.cs: IL2091",
         "src/RaftStore.Node/Codec/ProtobufMessages.cs: IL2091",
-        "src/RaftStore.Orleans/RoundTripResolver.cs: IL2026, IL2072",
+        "src/RaftStore.Orleans/RoundTripResolver.cs: IL2026, IL2072, IL2075",
     ];
 
     /// <summary>These work in the native programs, although their authors do not promise it.</summary>

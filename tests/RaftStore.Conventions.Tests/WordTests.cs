@@ -80,7 +80,7 @@ public sealed class WordTests
     [InlineData("Limits/")]
     [InlineData("Hosting/AddressPublisher")]
     [InlineData("Hosting/OlderCopyGuard")]
-    [InlineData("Hosting/ReplicaHost")]
+    [InlineData("Hosting/LocalNode")]
     [InlineData("Transport/DuplicateGuard")]
     [InlineData("Transport/PeerDirectory")]
     public void SimulatedPartsOfCluster_RealClock_IsNeverUsed(string prefix)

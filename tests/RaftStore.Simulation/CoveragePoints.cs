@@ -255,6 +255,7 @@ internal static class CoveragePoints
         "dead spare removed",
         "dead voter replaced by a spare",
         "empty nodes started beside a restored one",
+        "evicted node joined again",
         "leader's machine deleted",
         "member cut off from the leader for longer than the grace period",
         "new machine got a dead one's address",
@@ -262,6 +263,21 @@ internal static class CoveragePoints
         "second machine deleted before the first was replaced",
         "stopping voter replaced by a spare",
         "vote moved to a better zone",
+    ];
+
+    public static IReadOnlyList<string> OfSuccession { get; } =
+    [
+        "node cut off during a recovery",
+        "node frozen during a probe",
+        "node frozen during its start",
+        "node recovered beside a healthy cluster",
+        "old cluster superseded",
+        "probe failed on a running node",
+        "request held after the deadline",
+        "request sent to a node that must not serve",
+        "stray node started",
+        "successor recovered from a disk",
+        "successor restored from a backup",
     ];
 
     public static IReadOnlyList<string> OfLeases { get; } =

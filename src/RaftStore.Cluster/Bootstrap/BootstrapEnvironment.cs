@@ -25,18 +25,10 @@ internal sealed record BootstrapEnvironment(
     public Func<string?>? FindObstacle { get; init; }
 
     /// <summary>The environment of a real node.</summary>
-    public static BootstrapEnvironment OfSystem(
-        PeerNetwork peers,
-        Supervisor supervisor,
-        string? joinTokenFile,
-        Func<string?>? findObstacle = null
-    ) =>
+    public static BootstrapEnvironment OfSystem(PeerNetwork peers, Supervisor supervisor, string? joinTokenFile) =>
         new(new SocketBootstrapNetwork(peers.Sockets, joinTokenFile), peers, supervisor, () =>
             BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong)))
-        )
-        {
-            FindObstacle = findObstacle,
-        };
+        );
 
     /// <summary>A random number from 0 to below 1, for jitter.</summary>
     public double NextFraction() => NextRandom() % 1000 / 1000.0;

@@ -17,7 +17,7 @@ namespace RaftStore.Cluster.Bootstrap;
 /// (<see cref="_bootstrap"/>). In a join, the node asks a running cluster to add it (<see cref="_join"/>). With
 /// <c>--cluster</c>, the node bootstraps, but switches to a join if the others turn out to expect it in a cluster that
 /// they have formed already. With <c>--discover</c>, each round of discovery may start or abort a bootstrap, or start a
-/// join. Both paths write the identity to disk and call <see cref="_run"/>. The running node then calls
+/// join. Both paths write the identity to disk and complete <see cref="Formed"/>. The running node then calls
 /// <see cref="Enter"/>.
 /// </remarks>
 internal sealed class Bootstrapper : IDisposable
@@ -43,7 +43,8 @@ internal sealed class Bootstrapper : IDisposable
     private readonly PeerIdentity _self;
     private readonly BootstrapEnvironment _environment;
     private readonly ILogger _log;
-    private readonly Action<NodeIdentity> _run;
+    private readonly Func<PeerInfo, PeerInfo> _describe;
+    private readonly TaskCompletionSource<NodeIdentity> _formed = new();
     private readonly BootstrapState _state;
 
     /// <summary>
@@ -54,10 +55,9 @@ internal sealed class Bootstrapper : IDisposable
     private BootstrapClient? _bootstrap;
     private JoinClient? _join;
 
-    /// <summary>Returns the cluster's members; null until this node is one of them.</summary>
-    private Func<Configuration>? _members;
+    /// <summary>Null until this node runs as a member.</summary>
+    private IMemberTransport? _transport;
 
-    private ForeignNodeFinder? _foreignNodes;
     private ImmutableArray<string> _joinUrls;
     private bool _isStopped; // under _gate
 
@@ -65,9 +65,7 @@ internal sealed class Bootstrapper : IDisposable
     /// <param name="directory">The open data directory; the caller still owns it.</param>
     /// <param name="identity">The identity in the data directory; null if the directory is empty.</param>
     /// <param name="initialMembers">The members in <c>--cluster</c>; without that flag, only this node.</param>
-    /// <param name="run">
-    /// Runs the node. Called once the node belongs to a cluster and its identity is on disk. The callback may block.
-    /// </param>
+    /// <param name="describe">Adds to this node's response to a probe.</param>
     public Bootstrapper(
         ServerSettings settings,
         DataDirectory directory,
@@ -75,7 +73,7 @@ internal sealed class Bootstrapper : IDisposable
         Configuration initialMembers,
         BootstrapEnvironment environment,
         ILogger log,
-        Action<NodeIdentity> run
+        Func<PeerInfo, PeerInfo> describe
     )
     {
         PeerNetwork network = environment.Peers;
@@ -91,7 +89,7 @@ internal sealed class Bootstrapper : IDisposable
         );
         _environment = environment;
         _log = log;
-        _run = run;
+        _describe = describe;
         _joinUrls = settings.Join;
         PeerDiscovery? discovery = null;
         if (settings.Discover is { } target)
@@ -145,24 +143,18 @@ internal sealed class Bootstrapper : IDisposable
         Volatile.Read(ref _join)?.Detail
         ?? (Volatile.Read(ref _bootstrap)?.Detail is { Length: > 0 } detail ? detail : _discovery?.Detail ?? "");
 
-    /// <summary>Null until <see cref="LookForOtherClusters"/> is called.</summary>
-    public ForeignNodeFinder? ForeignNodes => Volatile.Read(ref _foreignNodes);
+    /// <summary>Completes after <see cref="Begin"/>, once the node has a cluster and its identity is on disk.</summary>
+    public Task<NodeIdentity> Formed => _formed.Task;
 
     private bool IsFormed => _identity is { State: BootstrapPhase.Formed };
 
     /// <summary>
-    /// Starts looking for a cluster if this node has none. Open the peer port first, because a cluster probes a node
-    /// before adding it.
+    /// Starts looking for a cluster. Open the peer port first, because a cluster probes a node before adding it.
     /// </summary>
     /// <exception cref="DataDirectoryException">The data directory contradicts the settings.</exception>
     public void Begin()
     {
-        if (IsFormed)
-        {
-            // From now on, DNS only helps to find members that have moved.
-            _discovery?.Start(conclude: null);
-        }
-        else if (!_settings.Join.IsEmpty)
+        if (!_settings.Join.IsEmpty)
         {
             Join();
         }
@@ -179,36 +171,18 @@ internal sealed class Bootstrapper : IDisposable
         }
     }
 
-    /// <summary>Creates <see cref="ForeignNodes"/> unless it exists. It adds to the responses to probes.</summary>
-    /// <param name="readMembers">Reads the members on the disk.</param>
-    /// <param name="save">Makes a new identity durable.</param>
-    public ForeignNodeFinder LookForOtherClusters(
-        NodeIdentity identity,
-        Func<MemberSource, Configuration> readMembers,
-        Action<NodeIdentity> save
-    )
+    /// <summary>Ends the search for a cluster, and responds to probes as a running member from now on.</summary>
+    public void Enter(IMemberTransport transport)
     {
-        ForeignNodeFinder finder = ForeignNodes ?? new(_settings, identity, readMembers, Save, _environment, _log);
-        Volatile.Write(ref _foreignNodes, finder);
-        return finder;
-
-        void Save(Lineage lineage) => save(identity with { Lineage = lineage });
-    }
-
-    /// <summary>Passes the connections of members to the running node's transport from now on.</summary>
-    public void Enter(PeerTransport transport)
-    {
-        BecameMember(transport.Self.Cluster, transport.Self.Id, () => transport.Members);
-        Acceptor.Open(transport);
-    }
-
-    /// <summary>Ends the search for a cluster, and responds to probes as a member from now on.</summary>
-    /// <param name="members">Returns the members as of the last applied entry.</param>
-    public void BecameMember(ClusterId cluster, NodeId id, Func<Configuration> members)
-    {
-        Volatile.Write(ref _members, members);
-        _state.BecameMember(cluster, id);
+        Volatile.Write(ref _transport, transport);
+        _state.BecameMember(transport.Self.Cluster, transport.Self.Id);
         _discovery?.Settle();
+        if (IsFormed)
+        {
+            // DNS still helps to find members that have moved.
+            _discovery?.Start(conclude: null);
+        }
+
         lock (_gate)
         {
             // A node that has just joined must respond to initial members too. If all members have joined, an empty
@@ -256,9 +230,9 @@ internal sealed class Bootstrapper : IDisposable
     {
         PeerInfo self = _state.RespondToProbe(asker, address, _environment.NowMs) with
         {
-            ExpectsSender = Volatile.Read(ref _members) is { } members && Expects(members(), asker, address),
+            ExpectsSender = Volatile.Read(ref _transport) is { } running && Expects(running.Members, asker, address),
         };
-        return ForeignNodes?.Describe(self) ?? self;
+        return _describe(self);
     }
 
     /// <summary>
@@ -390,7 +364,7 @@ internal sealed class Bootstrapper : IDisposable
         _state.BootstrapAborted();
     }
 
-    /// <summary>Sends join requests in the background, and runs the node once it has joined.</summary>
+    /// <summary>Sends join requests in the background, until the node has joined.</summary>
     private void Join()
     {
         if (_directory.Identity is not null)
@@ -410,7 +384,7 @@ internal sealed class Bootstrapper : IDisposable
         {
             if (await join.RunAsync() is { } joined && TryWriteJoinedIdentity(joined))
             {
-                _run(joined);
+                _formed.TrySetResult(joined);
             }
         });
     }
@@ -435,14 +409,14 @@ internal sealed class Bootstrapper : IDisposable
     }
 
     /// <summary>
-    /// Runs the node if the bootstrap has formed the cluster. Otherwise the node fails, unless it can join instead.
+    /// Reports that the bootstrap has formed the cluster. Otherwise the node fails, unless it can join instead.
     /// This happens in the background, because the caller has to serve other initial members.
     /// </summary>
     private void OnBootstrapped(BootstrapStep step) => _environment.Start(Job.Startup, async () =>
         {
             if (step.Action == BootstrapAction.Formed)
             {
-                _run(step.Identity!);
+                _formed.TrySetResult(step.Identity!);
             }
             else if (!await JoinIfExpectedAsync())
             {

@@ -2,7 +2,6 @@ using RaftStore.Cluster.Bootstrap;
 using RaftStore.Cluster.Settings;
 using RaftStore.Cluster.Transport;
 using RaftStore.Node;
-using RaftStore.Node.Runtime;
 
 namespace RaftStore.Cluster.Hosting;
 
@@ -11,14 +10,7 @@ namespace RaftStore.Cluster.Hosting;
 /// machine or port without manual steps. The addresses are published only once after startup, so that an operator can
 /// change them later.
 /// </summary>
-/// <param name="probe">Probes a peer address, with a timeout in milliseconds.</param>
-internal sealed class AddressPublisher(
-    Replica replica,
-    NodeClock clock,
-    PeerIdentity self,
-    Func<string, int, Task<PeerProbeResult>> probe,
-    ILogger log
-)
+internal sealed class AddressPublisher(LocalNode node, PeerIdentity self, ILogger log)
 {
     /// <summary>Time for this node to apply an update that may have succeeded, in milliseconds.</summary>
     private const int ApplyMs = 250;
@@ -67,9 +59,9 @@ internal sealed class AddressPublisher(
     {
         bool hasLoggedMove = false;
         AdminResult? lastLogged = null;
-        while (await replica.WaitUntilAsync(CanDecide, isBackground: true))
+        while (await node.Changes.WaitUntilAsync(CanDecide, isBackground: true))
         {
-            ReplicaStatus status = replica.Status;
+            ReplicaStatus status = node.Status;
             if (FindChange(self, status.AppliedConfiguration) is not { } change)
             {
                 if (hasLoggedMove)
@@ -88,7 +80,10 @@ internal sealed class AddressPublisher(
                 hasLoggedMove = true;
             }
 
-            AdminOutcome outcome = await replica.ChangeMembershipAsync(change, clock.NowMs + AttemptMs);
+            AdminOutcome outcome = await node.StartedReplica.ChangeMembershipAsync(
+                change,
+                node.Clock.NowMs + AttemptMs
+            );
             if (outcome.Result == AdminResult.NameOrAddressTaken && await TryReleaseOldAddressAsync(change))
             {
                 continue;
@@ -109,7 +104,7 @@ internal sealed class AddressPublisher(
                 lastLogged = outcome.Result;
             }
 
-            await Task.Delay(TimeSpan.FromMilliseconds(mayBeDone ? ApplyMs : RetryMs), clock.Time);
+            await node.DelayAsync(mayBeDone ? ApplyMs : RetryMs);
         }
     }
 
@@ -125,23 +120,23 @@ internal sealed class AddressPublisher(
     private async Task<bool> TryReleaseOldAddressAsync(MemberUpdate change)
     {
         string padded = self.PeerAddress.Insert(self.PeerAddress.LastIndexOf(':') + 1, "0");
-        if (replica.Status.Configuration.Find(self.Id)?.PeerAddress == padded)
+        if (node.Status.Configuration.Find(self.Id)?.PeerAddress == padded)
         {
             return false;
         }
 
-        PeerProbeResult responder = await probe(self.PeerAddress, AttemptMs);
+        PeerProbeResult responder = await node.ProbeAsync(self.PeerAddress, AttemptMs);
         if (responder.Node?.Incarnation != self.Incarnation)
         {
             return false;
         }
 
-        AdminOutcome outcome = await replica.ChangeMembershipAsync(
+        AdminOutcome outcome = await node.StartedReplica.ChangeMembershipAsync(
             change with
             {
                 PeerAddress = padded,
             },
-            clock.NowMs + AttemptMs
+            node.Clock.NowMs + AttemptMs
         );
         return outcome.Result == AdminResult.Done;
     }
@@ -149,7 +144,7 @@ internal sealed class AddressPublisher(
     // Only a node that has caught up may conclude that its addresses are right: an entry that it has not applied yet
     // may change them. FreshAsOfMs is negative while the node does not know that it has caught up.
     private bool CanDecide() =>
-        replica.Status is { Leader.IsNone: false, IsRemoved: false } status
+        node.Status is { Leader.IsNone: false, IsRemoved: false } status
         && status.AppliedConfiguration.IsMember(self.Id)
         && (status.FreshAsOfMs >= 0 || FindChange(self, status.AppliedConfiguration) is not null);
 }

@@ -1,14 +1,26 @@
 using RaftStore.Cluster.Settings;
-using RaftStore.Cluster.Transport;
 using RaftStore.Storage;
 using RaftStore.Storage.Files;
 
 namespace RaftStore.Cluster.Hosting;
 
 /// <summary>Checks the identity in a data directory against the node's settings. Thread-safe.</summary>
-/// <param name="self">The node's name and addresses.</param>
-internal sealed class IdentityChecker(ServerSettings settings, PeerIdentity self, PeerNetwork network, ILogger log)
+internal sealed class IdentityChecker(ServerSettings settings, NodeEnvironment machine)
 {
+    /// <summary>How this process introduces itself as a member.</summary>
+    public PeerIdentity PeerOf(NodeIdentity identity) =>
+        new(
+            identity.Cluster,
+            identity.Node,
+            identity.Name,
+            settings.Advertise,
+            settings.PeerAdvertise,
+            identity.IsReadReplica
+        )
+        {
+            Incarnation = machine.Bootstrap.Peers.Incarnation,
+        };
+
     /// <summary>Returns the identity stored in the directory; null if there is none.</summary>
     /// <exception cref="DataDirectoryException">The node must not run with this directory.</exception>
     public NodeIdentity? Check(DataDirectory directory, Configuration initialMembers)
@@ -48,7 +60,7 @@ internal sealed class IdentityChecker(ServerSettings settings, PeerIdentity self
 
         if (identity.IsReadReplica && !settings.IsReadReplica)
         {
-            NodeLog.StaysReadReplica(log);
+            NodeLog.StaysReadReplica(machine.Log);
         }
 
         if (
@@ -63,7 +75,7 @@ internal sealed class IdentityChecker(ServerSettings settings, PeerIdentity self
                 is { } difference
         )
         {
-            NodeLog.ListDiffers(log, difference);
+            NodeLog.ListDiffers(machine.Log, difference);
         }
 
         return identity;
@@ -76,13 +88,6 @@ internal sealed class IdentityChecker(ServerSettings settings, PeerIdentity self
     /// <param name="known">The latest members that the node knows.</param>
     public void ReportOlderCopy(NodeIdentity identity, Configuration known)
     {
-        PeerIdentity sender = self with
-        {
-            Cluster = identity.Cluster,
-            Id = identity.Node,
-            Incarnation = network.Incarnation,
-            HasOlderCopy = true,
-        };
         IEnumerable<Member> configured = settings.InitialMembers.Select(listed => new Member(
             NodeId.None,
             listed.Name,
@@ -93,6 +98,6 @@ internal sealed class IdentityChecker(ServerSettings settings, PeerIdentity self
             .Voters.Concat(configured)
             .Where(member => member.Name != identity.Name)
             .DistinctBy(member => (member.Name, member.PeerAddress));
-        ProbeClient.TellAll(sender, others, network.Limits.ConnectTimeoutMs, network.Sockets);
+        machine.TellAll(PeerOf(identity) with { HasOlderCopy = true }, others);
     }
 }

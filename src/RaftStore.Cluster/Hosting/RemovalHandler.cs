@@ -29,13 +29,34 @@ internal sealed class RemovalHandler(NodeHost host, ServerSettings settings, ILo
 
     private bool IsRemoved => Volatile.Read(ref _isRemoved) != 0;
 
+    private LocalNode Node => host.Node;
+
+    private bool IsSuperseded => Node.Finder!.Lineage.Standing == Standing.Superseded;
+
+    /// <summary>
+    /// If this node leads, it hands that to another voter, within the minimum election timeout. If that fails, the
+    /// others hold an election.
+    /// </summary>
+    public async Task TransferLeadershipAsync()
+    {
+        // A follower does this too, so that the leader does not pick it as its successor.
+        Replica replica = Node.StartedReplica;
+        replica.Drain();
+        if (replica.Status is { Role: RaftRole.Leader } status && !status.Configuration.IsSoleVoter(status.Id))
+        {
+            long deadlineMs = Node.Clock.NowMs + settings.MinElectionTimeoutMs;
+            AdminOutcome outcome = await replica.TransferLeadershipAsync(NodeId.None, deadlineMs);
+            NodeLog.TransferredLeadership(log, outcome.Result, outcome.Member);
+        }
+    }
+
     /// <summary>
     /// Waits until a spare has this node's vote, or with <c>--leave-on-stop</c>, asks the leader to remove this node.
     /// Neither takes longer than a few seconds, unless the disk is slow.
     /// </summary>
     public async Task LeaveIfWantedAsync(RunningNode running)
     {
-        if (IsRemoved || host.Standing == Standing.Superseded)
+        if (IsRemoved || IsSuperseded)
         {
             return;
         }
@@ -43,10 +64,12 @@ internal sealed class RemovalHandler(NodeHost host, ServerSettings settings, ILo
         Replica replica = running.Replica;
         if (settings.ReplacesVoters)
         {
-            bool mayGo = await VoteHandover
-                .WaitAsync(replica, running.Transport.HasConnectionFrom, settings.MaxElectionTimeoutMs)
-                .ConfigureAwait(false);
-            if (!mayGo && replica.Status.Configuration.IsVoter(host.Id))
+            bool mayGo = await VoteHandover.WaitAsync(
+                replica,
+                running.Transport.HasConnectionFrom,
+                settings.MaxElectionTimeoutMs
+            );
+            if (!mayGo && replica.Status.Configuration.IsVoter(Node.Id))
             {
                 NodeLog.KeepsVote(log);
             }
@@ -57,10 +80,11 @@ internal sealed class RemovalHandler(NodeHost host, ServerSettings settings, ILo
             return;
         }
 
-        MemberRemoval removal = new(host.Id, Force: false);
-        AdminOutcome outcome = await replica
-            .ChangeMembershipAsync(removal, host.Clock.NowMs + settings.MaxElectionTimeoutMs)
-            .ConfigureAwait(false);
+        MemberRemoval removal = new(Node.Id, Force: false);
+        AdminOutcome outcome = await replica.ChangeMembershipAsync(
+            removal,
+            Node.Clock.NowMs + settings.MaxElectionTimeoutMs
+        );
         if (outcome.Result == AdminResult.Done)
         {
             OnRemoved(new Removal("at its own request", IsEviction: false));
@@ -75,7 +99,7 @@ internal sealed class RemovalHandler(NodeHost host, ServerSettings settings, ILo
     public void OnRemoved(Removal removal)
     {
         // A superseded node keeps its data, whatever its old cluster says.
-        if (host.Standing == Standing.Superseded || Interlocked.Exchange(ref _isRemoved, 1) != 0)
+        if (IsSuperseded || Interlocked.Exchange(ref _isRemoved, 1) != 0)
         {
             return;
         }
@@ -85,8 +109,8 @@ internal sealed class RemovalHandler(NodeHost host, ServerSettings settings, ILo
             // Do not rejoin if an operator removed this read replica. The leader automatically removes only
             // disconnected read replicas. A replica that received its own removal entry was connected, so an operator
             // must have removed it.
-            bool isStopping = host.Stopping.IsCancellationRequested;
-            DeletesData = host.Replica?.Status.IsRemoved == true || (isStopping && settings.LeavesOnStop);
+            bool isStopping = Node.Stopping.IsCancellationRequested;
+            DeletesData = Node.Replica?.Status.IsRemoved == true || (isStopping && settings.LeavesOnStop);
             WantsToRestart = !DeletesData && !isStopping;
             NodeLog.ReadReplicaRemoved(
                 log,
@@ -100,7 +124,7 @@ internal sealed class RemovalHandler(NodeHost host, ServerSettings settings, ILo
         }
         else if (settings.ReplacesVoters)
         {
-            WantsToRestart = !host.Stopping.IsCancellationRequested;
+            WantsToRestart = !Node.Stopping.IsCancellationRequested;
             NodeLog.Evicted(log, removal.Source, DataDirectory.SetAsideName);
         }
         else
@@ -121,7 +145,7 @@ internal sealed class RemovalHandler(NodeHost host, ServerSettings settings, ILo
     /// <summary>Stops a node that has met its successor. It starts again, only to respond to probes.</summary>
     public void OnSuperseded()
     {
-        WantsToRestart = !host.Stopping.IsCancellationRequested;
+        WantsToRestart = !Node.Stopping.IsCancellationRequested;
         host.BeginShutdown();
     }
 }

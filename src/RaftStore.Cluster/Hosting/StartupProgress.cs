@@ -1,4 +1,5 @@
 using RaftStore.Node.Recovery;
+using RaftStore.Storage;
 
 namespace RaftStore.Cluster.Hosting;
 
@@ -6,39 +7,54 @@ namespace RaftStore.Cluster.Hosting;
 /// Reports how much data a starting node has read from disk, since startup can take minutes. Progress is logged every
 /// few seconds, and is always available in the node's status.
 /// </summary>
-internal sealed class StartupProgress(ILogger log)
+internal sealed class StartupProgress(LocalNode node)
 {
     /// <summary>Time between two log lines. A startup that is faster than this logs no progress.</summary>
     private const long IntervalMs = 5000;
 
-    private long _loggedMs = Environment.TickCount64;
+    private long _loggedMs = node.Clock.NowMs;
     private RecoveryProgress? _last;
-    private volatile bool _isAbandoned;
 
     /// <summary>The progress in one sentence.</summary>
     public string Detail =>
         Volatile.Read(ref _last) is { } last ? $"the node is starting: {Describe(last)}" : "the node is starting";
 
-    public bool IsAbandoned => _isAbandoned;
-
-    /// <summary>Cancels the startup the next time that it reports progress.</summary>
-    public void Abandon() => _isAbandoned = true;
-
-    /// <summary>Records progress. Called on the thread that starts the node.</summary>
-    /// <exception cref="OperationCanceledException">The start was abandoned.</exception>
-    public void Take(RecoveryProgress progress)
+    /// <summary>Recovers the node, and logs what it has found.</summary>
+    /// <exception cref="OperationCanceledException">The node was stopped meanwhile.</exception>
+    public async Task<RecoveredNode> RecoverAsync()
     {
-        if (_isAbandoned)
+        long startedMs = node.Clock.NowMs;
+        NodeIdentity identity = node.DataDirectory.Identity!;
+        RecoveredNode recovered = await node.Machine.RecoverAsync(node.DataDirectory, Take);
+        long term = recovered.Found.HardState.Term;
+        NodeLog.Recovered(
+            node.Machine.Log,
+            identity.Cluster,
+            identity.Name,
+            identity.Node,
+            recovered.Start.Snapshots.Latest?.Metadata.LastIncluded.Index ?? 0,
+            recovered.LastIndex,
+            recovered.Start.Initial.Applied.Index,
+            term,
+            node.Clock.NowMs - startedMs
+        );
+        if (recovered.Found.TornBytes > 0)
         {
-            throw new OperationCanceledException("The node was stopped while it started.");
+            NodeLog.TornTail(node.Machine.Log, recovered.Found.TornBytes, recovered.LastIndex, term);
         }
 
+        return recovered;
+    }
+
+    private void Take(RecoveryProgress progress)
+    {
+        node.Stopping.ThrowIfCancellationRequested();
         Volatile.Write(ref _last, progress);
-        long nowMs = Environment.TickCount64;
+        long nowMs = node.Clock.NowMs;
         if (nowMs - _loggedMs >= IntervalMs)
         {
             _loggedMs = nowMs;
-            NodeLog.Recovering(log, Describe(progress));
+            NodeLog.Recovering(node.Machine.Log, Describe(progress));
         }
     }
 

@@ -24,6 +24,7 @@ internal sealed class StatusLogger
 
     private readonly Replica _replica;
     private readonly Func<NodeId, string?> _nameOf;
+    private readonly NodeClock _clock;
     private readonly string _name;
     private readonly string _directory;
     private readonly string _clientUrl;
@@ -36,31 +37,28 @@ internal sealed class StatusLogger
     private RulesVersion _rules;
 
     /// <summary>Logs the status that the node starts with.</summary>
-    /// <param name="nameOf">
-    /// Looks up the name of a connected peer; returns null if the name is unknown. A new leader may not be in this
-    /// node's configuration yet.
-    /// </param>
     /// <param name="onRemoved">
     /// Called when this node learns of its removal from the cluster; the argument says how the node learned of the
     /// removal.
     /// </param>
     public StatusLogger(
-        Replica replica,
-        Func<NodeId, string?> nameOf,
+        IReplicaDriver driver,
+        NodeClock clock,
         ServerSettings settings,
         ILogger log,
         Action<Removal> onRemoved
     )
     {
-        _replica = replica;
-        _nameOf = nameOf;
+        _replica = driver.Replica;
+        _nameOf = driver.Transport.NameOf;
+        _clock = clock;
         _directory = settings.DataPath;
         _clientUrl = settings.Advertise;
         _log = log;
         _onRemoved = onRemoved;
         _quota = new QuotaAlarm(log, settings.QuotaBytes);
-        _seen = replica.Status;
-        _rules = replica.View?.Rules ?? RulesVersion.None;
+        _seen = _replica.Status;
+        _rules = _replica.View?.Rules ?? RulesVersion.None;
         _name = settings.Name;
         Timeline.Add(new TimelineEvent("started", _seen.Term, _seen.Id, _name));
         _leaderChanges = new LeaderChangeFilter(_seen.Leader, _seen.Term);
@@ -89,7 +87,7 @@ internal sealed class StatusLogger
         // polling.
         while (await _replica.WaitUntilAsync(LogChanges, isBackground: true))
         {
-            await Task.Delay(IntervalMs);
+            await Task.Delay(TimeSpan.FromMilliseconds(IntervalMs), _clock.Time);
         }
     }
 
@@ -284,7 +282,7 @@ internal sealed class StatusLogger
 
     private void NoteLeader(ReplicaStatus now)
     {
-        LeaderChange change = _leaderChanges.Check(now.Leader, now.Term, Environment.TickCount64);
+        LeaderChange change = _leaderChanges.Check(now.Leader, now.Term, _clock.NowMs);
         if (change == LeaderChange.Lost)
         {
             NodeLog.LeaderLost(_log, now.Term, now.AppliedIndex);

@@ -20,16 +20,28 @@ internal interface IBootstrapHandler
     byte[] Respond(string sender, byte[] message);
 }
 
-/// <summary>What a handshake needs from the transport of a running node.</summary>
+/// <summary>What a handshake and the host need from the transport of a running node.</summary>
 internal interface IMemberTransport
 {
     PeerIdentity Self { get; }
+
+    PeerDirectory Peers { get; }
+
+    DuplicateGuard Duplicates { get; }
 
     /// <summary>The members as of the last applied entry.</summary>
     Configuration Members { get; }
 
     /// <summary>Tells whether the node knows a leader.</summary>
     Func<bool> HasLeader { get; }
+
+    /// <summary>The name of a connected node, or null. A new leader may not be in the configuration yet.</summary>
+    string? NameOf(NodeId peer);
+
+    /// <summary>
+    /// True if a peer has an open connection to this node. A connection closes if the peer is silent for too long.
+    /// </summary>
+    bool HasConnectionFrom(NodeId peer);
 
     /// <summary>
     /// Checks, at the end of a handshake, that no other process runs as this peer. May block; see

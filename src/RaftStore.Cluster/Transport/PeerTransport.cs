@@ -153,12 +153,10 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
         }
     }
 
-    /// <summary>The name of a connected node, or null.</summary>
+    /// <inheritdoc/>
     public string? NameOf(NodeId peer) => Links.GetValueOrDefault(peer)?.Peer.Name;
 
-    /// <summary>
-    /// True if a peer has an open connection to this node. A connection closes if the peer is silent for too long.
-    /// </summary>
+    /// <inheritdoc/>
     public bool HasConnectionFrom(NodeId peer) =>
         Links.GetValueOrDefault(peer)?.Incoming[(int)PeerChannel.Control] is not null;
 

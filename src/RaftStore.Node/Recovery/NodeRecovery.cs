@@ -9,6 +9,9 @@ namespace RaftStore.Node.Recovery;
 /// <param name="Found">What the log contained.</param>
 public sealed record RecoveredNode(NodeInitialState Start, WriteAheadLog Log, RecoveredLog Found)
 {
+    /// <summary>The index of the last entry.</summary>
+    public long LastIndex => Found.Batches.Count == 0 ? Found.Base.Index : Found.Batches[^1].LastIndex;
+
     /// <summary>Finds the members as of the last entry, which need not be committed.</summary>
     public Configuration FindMembers()
     {

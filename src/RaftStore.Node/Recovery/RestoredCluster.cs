@@ -33,8 +33,10 @@ public sealed record RestoredCluster(ClusterId Cluster, string Name, string Peer
     /// </summary>
     private const ulong InheritedBits = 0xFFFF_FFFF_0000_0000;
 
-    /// <summary>The clusters that this one descends from; none if its data comes from etcd.</summary>
-    public Lineage Lineage { get; init; } = Lineage.None;
+    /// <summary>
+    /// The clusters that it descends from. Even without any, a former address tells it from a node that formed alone.
+    /// </summary>
+    public Lineage Lineage { get; init; } = new() { FormerAddresses = [PeerAddress] };
 
     /// <summary>The command line that starts the member; see <see cref="PeerFlags"/>.</summary>
     /// <param name="path">The member's data directory.</param>

@@ -32,7 +32,7 @@ internal sealed class StatusPublisher
         _context = context;
         _log = log;
         _snapshots = snapshots;
-        Changes = new ChangeSignal(context.Options.Time);
+        Changes = context.Options.Changes ?? new ChangeSignal(context.Options.Time);
         _status = BuildStatus();
     }
 

@@ -30,7 +30,7 @@ public sealed class Supervisor
     private readonly TimeProvider _time;
     private readonly Action<Exception> _stopNode;
     private readonly Action<Job, Exception> _log;
-    private readonly TaskCompletionSource _stopping = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource _stopping = new();
 
     /// <summary>The last failure of each job. Guarded by locking this table.</summary>
     private readonly Dictionary<Job, JobFailure> _failures = [];

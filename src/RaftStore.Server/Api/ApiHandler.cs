@@ -13,7 +13,7 @@ internal delegate ValueTask<Problem?> ApiHandler(HttpContext context, ApiRequest
 internal static class ApiHandlerExtensions
 {
     /// <summary>
-    /// Starts a group of endpoints. By default, they require <see cref="RequiredNodeState.Serving"/>.
+    /// Starts a group of endpoints. By default, they require <see cref="RequestKind.StaleRead"/>.
     /// </summary>
     /// <param name="tag">The group's heading in the OpenAPI document.</param>
     /// <param name="metricName">The endpoints' label in the request metrics.</param>

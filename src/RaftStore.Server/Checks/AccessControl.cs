@@ -60,7 +60,7 @@ internal sealed class AccessControl(
         // Audit.Refusal refuses requests while the audit log cannot be written. An operator must still be able to ask
         // the node what is wrong.
         bool isDiagnosis =
-            request.Policy.NodeState <= RequiredNodeState.Bootstrapped && HttpMethods.IsGet(context.Request.Method);
+            request.Policy.Kind is null or RequestKind.ClusterStatus && HttpMethods.IsGet(context.Request.Method);
         return isDiagnosis ? problem : problem ?? request.Audit.Refusal;
     }
 

@@ -11,7 +11,7 @@ namespace RaftStore.Server.Checks;
 internal sealed class RequestAuthenticator(
     Authenticator authenticator,
     Authorizer permissions,
-    NodeService node,
+    LocalNode node,
     ServerSettings settings
 )
 {
@@ -78,7 +78,7 @@ internal sealed class RequestAuthenticator(
 
         // A node that stands aside has not loaded its users, so it would call every password wrong. It shows only why
         // it does not serve, as it does to callers without credentials.
-        if (rules is null && node.StandsAside is not null)
+        if (rules is null && node.State.Standing is Storage.Standing.Held or Storage.Standing.Superseded)
         {
             return new((anonymous, null));
         }

@@ -4,9 +4,9 @@ using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
-using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Limits;
 using RaftStore.Cluster.Overload;
+using RaftStore.Node.Threads;
 using RaftStore.Server.Overload;
 
 namespace RaftStore.Server.Connections;
@@ -23,23 +23,25 @@ internal sealed class ClientConnections
     /// </summary>
     private const int MaxMetricsConnections = 32;
 
-    private readonly NodeService _node;
+    private readonly LocalNode _node;
     private readonly ServerSettings _settings;
     private readonly ILogger _log;
     private readonly int _maxByFiles;
     private readonly ConnectionLimiter _metricsLimiter;
+    private readonly ActiveClientCounter _clients;
     private readonly MemoryGuard? _guard;
     private readonly LogThrottle _evictions = new(intervalMs: 10_000);
 
     /// <summary>
     /// Derives the limits from the settings, the memory, and the number of files that the process may open.
     /// </summary>
-    public ClientConnections(NodeHost host, NodeService node, ServerSettings settings, ILoggerFactory loggers)
+    public ClientConnections(SystemEnvironment machine, LocalNode node, ServerSettings settings, ILoggerFactory loggers)
     {
         _node = node;
+        _clients = machine.Clients;
         _settings = settings;
         _log = loggers.CreateLogger("RaftStore.Http");
-        if (host.Tuning is { } tuning)
+        if (machine.Tuning is { } tuning)
         {
             _guard = new MemoryGuard(node.Budget, () => Environment.WorkingSet, tuning.CollectGarbage);
         }
@@ -77,9 +79,9 @@ internal sealed class ClientConnections
         }
     }
 
-    private Supervisor Supervisor => _node.Host.Supervisor;
+    private Supervisor Supervisor => _node.Supervisor;
 
-    private bool HasTls => _node.ClientCertificates is not null;
+    private bool HasTls => _node.Machine.ClientCertificates is not null;
 
     /// <summary>True if a request came to <c>--metrics-listen</c>.</summary>
     public static bool IsForMetrics(HttpContext context) => context.Features.Get<MetricsFeature>() is not null;
@@ -98,14 +100,14 @@ internal sealed class ClientConnections
 
         endpoint.Protocols = HttpProtocols.Http1AndHttp2;
         endpoint.Use(next => connection => Supervisor.RunAsync(Job.Connection, () => AdmitAsync(connection, next)));
-        if (_node.ClientCertificates is { } certificates)
+        if (_node.Machine.ClientCertificates is { } certificates)
         {
             new ClientTls(certificates, _node, _settings, _log).AddTo(endpoint);
         }
 
         endpoint.Use(next =>
             connection =>
-                _node.IsServing || !Http2Detection.IsHttp2(connection)
+                _node.WhenRunning.IsCompleted || !Http2Detection.IsHttp2(connection)
                     ? StartHttpAsync(connection, next)
                     : StartWhenServingAsync(connection, next)
         );
@@ -137,7 +139,7 @@ internal sealed class ClientConnections
         using PendingConnection opening = new(connection);
         try
         {
-            ClientPipeWriter.Attach(connection, OpenMemory(connection), _node.Clients);
+            ClientPipeWriter.Attach(connection, OpenMemory(connection), _clients);
             if (!HasTls)
             {
                 await Http2Detection.DetectAsync(connection, KeepAliveTimeout, Supervisor.Time);
@@ -180,9 +182,9 @@ internal sealed class ClientConnections
     private async Task StartWhenServingAsync(ConnectionContext connection, ConnectionDelegate next)
     {
         await _node
-            .WaitUntilServingAsync(connection.ConnectionClosed)
+            .WhenRunning.WaitAsync(connection.ConnectionClosed)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await (_node.IsServing ? StartHttpAsync(connection, next) : Task.CompletedTask);
+        await (_node.WhenRunning.IsCompleted ? StartHttpAsync(connection, next) : Task.CompletedTask);
     }
 
     private Task StartHttpAsync(ConnectionContext connection, ConnectionDelegate next)

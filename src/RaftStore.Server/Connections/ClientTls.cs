@@ -15,7 +15,7 @@ namespace RaftStore.Server.Connections;
 /// TLS for clients. Each new connection uses the newest certificate. A connection is closed if the client certificate's
 /// CA is removed, or if the certificate is revoked.
 /// </summary>
-internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings settings, ILogger log)
+internal sealed class ClientTls(TlsFiles files, LocalNode node, ServerSettings settings, ILogger log)
 {
     /// <summary>
     /// How long a connection stays open after the CA of its client certificate is removed. HTTP/1.1 can announce a
@@ -26,7 +26,7 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
     private const int MaxLoggedSubjectLength = 200;
 
     private readonly LogThrottle _refusals = new(intervalMs: 1000);
-    private readonly HandshakeQueue _handshakes = new(Environment.ProcessorCount, node.Host.Time);
+    private readonly HandshakeQueue _handshakes = new(Environment.ProcessorCount, node.Time);
 
     /// <summary>
     /// True if the CA of the client's certificate was removed, so the connection should close after this request.
@@ -95,7 +95,7 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
 
             // HTTP/2 connections wait until the node is serving. While the node is not serving, prefer HTTP/1.1 so that
             // health probes get a response. gRPC clients offer only HTTP/2, so they still wait.
-            ApplicationProtocols = node.IsServing
+            ApplicationProtocols = node.WhenRunning.IsCompleted
                 ? [SslApplicationProtocol.Http2, SslApplicationProtocol.Http11]
                 : [SslApplicationProtocol.Http11, SslApplicationProtocol.Http2],
             ClientCertificateRequired = current.Authorities is not null,

@@ -1,6 +1,5 @@
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
-using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Overload;
 using RaftStore.Server.Connections;
 using RaftStore.Services.Accounts;
@@ -45,7 +44,8 @@ internal static class ServerApp
     /// <summary>Builds the app without starting it or writing to disk.</summary>
     public static WebApplication Build(
         ServerSettings settings,
-        NodeHost host,
+        LocalNode host,
+        SystemEnvironment machine,
         ILoggerFactory loggers,
         Action<IWebHostBuilder>? configure = null
     )
@@ -71,12 +71,7 @@ internal static class ServerApp
         });
         builder.WebHost.UseUrls([.. settings.Listen, .. settings.MetricsListen]);
         builder.Services.AddSingleton(settings);
-        builder
-            .Services.AddSingleton(host)
-            .AddSingleton<MemberHost>(host)
-            .AddSingleton<ReplicaHost>(host)
-            .AddSingleton(host.Time)
-            .AddSingleton(host.Budget);
+        builder.Services.AddSingleton(host).AddSingleton(machine).AddSingleton(host.Time).AddSingleton(host.Budget);
         builder.Services.AddSingleton<IHostLifetime, EmbeddedHostLifetime>();
         builder.Services.AddSingleton<ClientConnections>();
         AddServices(builder.Services, settings, host.Supervisor, loggers);
@@ -109,7 +104,6 @@ internal static class ServerApp
         services.AddSingleton<JwtVerifier>();
         services.AddSingleton<Authenticator>();
         services.AddSingleton<NodeQuota>();
-        services.AddSingleton<NodeService>();
         services.AddSingleton<HealthService>();
         services.AddSingleton<TrafficSampler>();
         services.AddSingleton<KeyTreeService>();

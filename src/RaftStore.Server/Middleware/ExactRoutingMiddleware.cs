@@ -157,7 +157,7 @@ internal sealed class ExactRoutingMiddleware
                 new EndpointPolicy
                 {
                     Permission = RequiredPermission.None,
-                    NodeState = RequiredNodeState.None,
+                    Kind = null,
                     IsUnmetered = true,
                     ErrorFormat = format,
                 }

@@ -7,7 +7,7 @@ namespace RaftStore.Server.Middleware;
 /// Redirects a request with <c>redirect=true</c> to the leader. All cluster-wide endpoints support redirects, but
 /// node-specific endpoints do not.
 /// </summary>
-internal sealed class LeaderRedirectMiddleware(RequestDelegate next, NodeService node, CommonHeaders common)
+internal sealed class LeaderRedirectMiddleware(RequestDelegate next, LocalNode node, CommonHeaders common)
 {
     /// <summary>
     /// Redirects the request, or passes it on if this node is the leader or does not know the leader's address.
@@ -50,7 +50,7 @@ internal sealed class LeaderRedirectMiddleware(RequestDelegate next, NodeService
             return null;
         }
 
-        if (request.Policy.NodeState < RequiredNodeState.Running)
+        if (request.Policy.Kind is null or RequestKind.ClusterStatus)
         {
             return Parameter.Unknown(given.Name);
         }

@@ -1,29 +1,5 @@
 namespace RaftStore.Server.Requests;
 
-/// <summary>
-/// The state that the node must be in to serve an endpoint. Each state in this enum includes the requirements of all
-/// states before it.
-/// </summary>
-internal enum RequiredNodeState
-{
-    /// <summary>Any state.</summary>
-    None,
-
-    /// <summary>The node must be a member of a cluster.</summary>
-    Bootstrapped,
-
-    /// <summary>
-    /// The node must not be shutting down, or be a read replica that is short of memory or disk space.
-    /// </summary>
-    Running,
-
-    /// <summary>
-    /// The node must have loaded its state machine, and must not be quarantined (taken out of service because its state
-    /// is corrupt).
-    /// </summary>
-    Serving,
-}
-
 /// <summary>Writes errors for an API that does not use <c>application/problem+json</c>.</summary>
 internal interface IErrorFormat
 {
@@ -53,9 +29,9 @@ internal sealed record EndpointPolicy
     public RequiredPermission? Permission { get; init; }
 
     /// <summary>
-    /// The node state that the endpoint requires. If the node is not in the required state, the response is 503.
+    /// The least that the endpoint's requests need from the node; null if it serves them in any state.
     /// </summary>
-    public RequiredNodeState NodeState { get; init; } = RequiredNodeState.Serving;
+    public RequestKind? Kind { get; init; } = RequestKind.StaleRead;
 
     /// <summary>
     /// The endpoint's name in metrics: the <c>route</c> label for HTTP, or the <c>method</c> label for gRPC. Endpoints
@@ -136,9 +112,9 @@ internal static class EndpointConventions
     public static T RequirePermission<T>(this T endpoint, RequiredPermission permission)
         where T : IEndpointConventionBuilder => endpoint.WithPolicy(policy => policy with { Permission = permission });
 
-    /// <summary>Sets <see cref="EndpointPolicy.NodeState"/>.</summary>
-    public static T RequireNodeState<T>(this T endpoint, RequiredNodeState state)
-        where T : IEndpointConventionBuilder => endpoint.WithPolicy(policy => policy with { NodeState = state });
+    /// <summary>Sets <see cref="EndpointPolicy.Kind"/>.</summary>
+    public static T Needs<T>(this T endpoint, RequestKind? kind)
+        where T : IEndpointConventionBuilder => endpoint.WithPolicy(policy => policy with { Kind = kind });
 
     /// <summary>Sets <see cref="EndpointPolicy.MetricName"/>.</summary>
     public static T WithMetricName<T>(this T endpoint, string name)
@@ -165,7 +141,7 @@ internal static class EndpointConventions
         endpoint.WithPolicy(policy =>
             policy with
             {
-                NodeState = RequiredNodeState.None,
+                Kind = null,
                 IsUnmetered = true,
                 AllowsAnyHost = true,
                 IsOnMetricsPort = isOnMetricsPort,

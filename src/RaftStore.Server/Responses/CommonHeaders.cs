@@ -1,7 +1,7 @@
 namespace RaftStore.Server.Responses;
 
 /// <summary>Sets the headers that every response has.</summary>
-internal sealed class CommonHeaders(NodeService node, ServerSettings settings)
+internal sealed class CommonHeaders(LocalNode node, ServerSettings settings)
 {
     /// <summary>
     /// The cluster id header. In a response, the header names this node's cluster. In a request, the header names the

@@ -1,4 +1,3 @@
-using RaftStore.Cluster.Hosting;
 using RaftStore.Etcd;
 
 namespace RaftStore.Server.Telemetry;
@@ -13,7 +12,7 @@ internal static class Alarms
     /// The active alarms of a node. An alarm is active if puts are rejected for lack of space, or if the node's data is
     /// corrupt.
     /// </summary>
-    public static IEnumerable<AlarmType> Of(NodeService node)
+    public static IEnumerable<AlarmType> Of(LocalNode node)
     {
         // IsFull alone does not raise the alarm, because a single oversized value can set IsFull while the store still
         // has plenty of space.

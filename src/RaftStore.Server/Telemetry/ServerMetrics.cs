@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Diagnostics.Metrics;
-using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Overload;
 using RaftStore.Kv;
 using RaftStore.Node.Membership;
@@ -21,7 +20,7 @@ namespace RaftStore.Server.Telemetry;
 /// <param name="backups">Null without <c>--backup-to</c>.</param>
 internal sealed class ServerMetrics(
     Meter meter,
-    NodeService node,
+    LocalNode node,
     MemoryUsageService memory,
     ClientConnections connections,
     ServerSettings settings,
@@ -203,7 +202,9 @@ internal sealed class ServerMetrics(
             "Writes from this node's clients that failed in Raft, for any reason.",
             () => node.Counters.FailedWrites
         );
-        AddWhenStarted("raftstore_waiters", "Requests that are waiting for the cluster.", () => node.Waiters);
+        AddWhenStarted("raftstore_waiters", "Requests that are waiting for the cluster.", () =>
+            node.StartedReplica.Waiters
+        );
         AddWhenStarted("raftstore_snapshots_taken_total", "Snapshots written.", () => node.Counters.SnapshotsTaken);
         AddWhenStarted("raftstore_snapshots_failed_total", "Snapshots abandoned because the disk was full.", () =>
             node.Counters.SnapshotsFailed
@@ -313,7 +314,7 @@ internal sealed class ServerMetrics(
             "When this node's certificate `for` clients or nodes, or its CA, expires, in seconds since 1970.",
             "for",
             () =>
-                node.Certificates.Select(files =>
+                node.Machine.Certificates.Select(files =>
                     (files.Purpose, (files.Current.FirstExpiry - DateTime.UnixEpoch).TotalSeconds)
                 )
         );
@@ -325,30 +326,28 @@ internal sealed class ServerMetrics(
         Add(
             "raftstore_contained_failures_total",
             "Unexpected errors that ended only a request, a connection or a background job. The log has details.",
-            () => node.Host.Supervisor.ContainedCount
+            () => node.Supervisor.ContainedCount
         );
         Add("raftstore_client_connections", "Open client connections.", () => connections.Limiter.Count);
         Add("raftstore_client_connections_limit", "The limit on client connections.", () => connections.Limit.Count);
         Add("raftstore_client_connections_closed_total", "Connections closed because a limit was reached.", () =>
             connections.Limiter.ClosedCount
         );
-        Add("raftstore_peer_connections", "Open connections to and from peers.", () =>
-            node.PeerCounters.ConnectionsOpen
-        );
-        Add("raftstore_peer_sent_bytes_total", "Bytes written to peers.", () => node.PeerCounters.BytesSent);
-        Add("raftstore_peer_received_bytes_total", "Bytes read from peers.", () => node.PeerCounters.BytesReceived);
+        Add("raftstore_peer_connections", "Open connections to and from peers.", () => Peers.ConnectionsOpen);
+        Add("raftstore_peer_sent_bytes_total", "Bytes written to peers.", () => Peers.BytesSent);
+        Add("raftstore_peer_received_bytes_total", "Bytes read from peers.", () => Peers.BytesReceived);
         Add(
             "raftstore_peer_frames_dropped_total",
             "Frames not sent because a queue was full or a connection was down.",
-            () => node.PeerCounters.FramesDropped
+            () => Peers.FramesDropped
         );
         Add("raftstore_peer_frames_refused_total", "Peer connections closed because of malformed frames.", () =>
-            node.PeerCounters.FramesRefused
+            Peers.FramesRefused
         );
         Add(
             "raftstore_peer_handshakes_refused_total",
             "Peer connections closed because the other side was not the expected node.",
-            () => node.PeerCounters.HandshakesRefused
+            () => Peers.HandshakesRefused
         );
     }
 
@@ -427,7 +426,9 @@ internal sealed class ServerMetrics(
 
     private QuotaUsage? Quota() => node.View is { } view ? QuotaUsage.Of(view, settings.QuotaBytes) : null;
 
-    private MemoryUsage? Memory() => node.IsStarted ? memory.Measure() : null;
+    private Cluster.Transport.PeerCounters Peers => node.Machine.Bootstrap.Peers.Sockets.Meter.Snapshot;
+
+    private MemoryUsage? Memory() => node.Running is not null ? memory.Measure() : null;
 
     /// <summary>
     /// Declares a metric with one series. The series is omitted whenever the <paramref name="read"/> callback returns
@@ -445,14 +446,14 @@ internal sealed class ServerMetrics(
 
     /// <summary>Declares a metric that is omitted until the node has started as a member of a cluster.</summary>
     private void AddWhenStarted(string name, string help, Func<double?> read) =>
-        Add(name, help, () => node.IsStarted ? read() : null);
+        Add(name, help, () => node.Running is not null ? read() : null);
 
     private void AddWhenStarted(
         string name,
         string help,
         string label,
         Func<IEnumerable<(string Label, double Value)>> read
-    ) => Add(name, help, label, () => node.IsStarted ? read() : []);
+    ) => Add(name, help, label, () => node.Running is not null ? read() : []);
 
     /// <summary>As usual in Prometheus, a name that ends in <c>_total</c> is a counter.</summary>
     private void Observe(string name, string help, Func<IEnumerable<Measurement<double>>> read)

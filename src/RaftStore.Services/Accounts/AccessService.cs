@@ -7,7 +7,7 @@ using RaftStore.Services.Errors;
 namespace RaftStore.Services.Accounts;
 
 /// <summary>Applies an access file, which declares the wanted roles, users and issuers, in one atomic change.</summary>
-internal sealed class AccessService(ReplicaHost host, AuthService auth, IssuerKeys keys, ServerSettings settings)
+internal sealed class AccessService(LocalNode host, AuthService auth, IssuerKeys keys, ServerSettings settings)
 {
     /// <summary>
     /// Makes the roles, users and issuers equal to those that are wanted, and then fetches the keys of the listed

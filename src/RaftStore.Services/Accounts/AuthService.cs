@@ -36,7 +36,7 @@ internal sealed record NewToken(string Token, long ExpiresMs);
 
 /// <summary>Shows and changes users, roles and tokens, for every API. Together, they are called the rules.</summary>
 internal sealed class AuthService(
-    ReplicaHost host,
+    LocalNode host,
     KvService store,
     Authorizer permissions,
     PasswordHashing passwords,

@@ -14,7 +14,7 @@ namespace RaftStore.Services.Accounts;
 /// stores no secret (ADR 56). The node talks to the issuer, and the person ends up with an ordinary login. Thread-safe.
 /// </summary>
 internal sealed class SignOnService(
-    ReplicaHost host,
+    LocalNode host,
     Authorizer permissions,
     AuthService auth,
     IssuerKeys keys,
@@ -156,7 +156,7 @@ internal sealed class SignOnService(
     private string NewSecret()
     {
         Span<byte> secret = stackalloc byte[32];
-        host.FillRandom(secret);
+        host.Machine.FillRandom(secret);
         return Base64Url.EncodeToString(secret);
     }
 

@@ -20,7 +20,7 @@ namespace RaftStore.Services.Auth;
 /// unknown token.
 /// </remarks>
 internal sealed class Authenticator(
-    ReplicaHost host,
+    LocalNode host,
     Authorizer permissions,
     PasswordHashing passwords,
     JwtVerifier jwts,

@@ -1,5 +1,6 @@
 using RaftStore.Node;
 using RaftStore.Services.Errors;
+using RaftStore.Services.Status;
 
 namespace RaftStore.Services.Auth;
 
@@ -7,7 +8,7 @@ namespace RaftStore.Services.Auth;
 /// Authorizes requests before their handlers run. Key permissions are checked later: <see cref="KvView"/> checks them
 /// for reads, and the state machine checks them for writes.
 /// </summary>
-internal sealed class Authorizer(ReplicaHost host)
+internal sealed class Authorizer(LocalNode host)
 {
     /// <summary>How long <see cref="TryCatchUpAsync"/> waits, in milliseconds.</summary>
     private const int CatchUpTimeoutMs = 2000;
@@ -15,22 +16,6 @@ internal sealed class Authorizer(ReplicaHost host)
     private readonly Lock _gate = new();
     private Task<bool>? _nextChange;
     private AuthView? _rules;
-
-    private bool _hasCaughtUp;
-
-    /// <summary>True once this node has been up to date at some time since its start.</summary>
-    public bool HasCaughtUp
-    {
-        get
-        {
-            if (!_hasCaughtUp && host.Replica is { Status.FreshAsOfMs: >= 0 } or { Counters.ConfirmedReads: > 0 })
-            {
-                _hasCaughtUp = true;
-            }
-
-            return _hasCaughtUp;
-        }
-    }
 
     /// <summary>
     /// The newest auth rules that this node knows; null until the node has loaded its first state. While a snapshot
@@ -113,23 +98,14 @@ internal sealed class Authorizer(ReplicaHost host)
     /// Checks a call against the cluster's newest auth rules. Call this method before any change for which the state
     /// machine performs no permission check.
     /// </summary>
-    public async ValueTask<Problem?> CheckNewestAsync(ServiceCallContext call, long deadlineMs) =>
-        OutcomeMapper.BeforeWrite(await host.StartedReplica.ConfirmReadAsync(deadlineMs)) ?? Check(call);
+    public async ValueTask<Problem?> CheckNewestAsync(ServiceCallContext call, RequestKind kind, long deadlineMs) =>
+        await host.AdmitAsync(kind, deadlineMs, call.WaitsForLeader)
+        ?? OutcomeMapper.BeforeWrite(await host.StartedReplica.ConfirmReadAsync(deadlineMs))
+        ?? Check(call);
 
-    /// <summary>
-    /// Checks that this node's auth rules are recent enough to serve clients. Authentication may have been enabled
-    /// before the node joined, or while it was down. So if a node's own state says that authentication is disabled, it
-    /// must first catch up. A node without a leader need not catch up if it has no users or tokens, because its data
-    /// was never protected.
-    /// </summary>
-    /// <returns>Null if this node's auth rules are recent enough; otherwise the error.</returns>
-    public Problem? CheckCaughtUp() =>
-        HasCaughtUp || IsAloneWithoutAccounts() || Rules is { IsEnabled: true }
-            ? null
-            : new Problem(
-                ProblemType.NotCaughtUp,
-                "This node has not caught up with the others since it started, so it does not know who may read. Ask another node, or try again."
-            );
+    /// <summary>The error to give in place of a decision that rests on authentication being off.</summary>
+    /// <returns>Null if this node's auth rules are recent enough.</returns>
+    public Problem? CheckCaughtUp() => host.State.MayLackUsers ? OutcomeMapper.MayLackUsers() : null;
 
     /// <summary>Checks a call.</summary>
     /// <param name="rules">
@@ -172,8 +148,6 @@ internal sealed class Authorizer(ReplicaHost host)
         {
             IsTokenInvalid = true,
         };
-
-    private bool IsAloneWithoutAccounts() => host.IsCutOff && Rules?.Accounts.Any() == false;
 
     /// <summary>Waits until the auth rules change. All open streams share one wait on the replica.</summary>
     /// <returns>False if the node has stopped.</returns>

@@ -83,7 +83,7 @@ internal readonly record struct Caller(long Account, string? Name, IPAddress? Fr
 
     /// <summary>What the caller may do at this moment.</summary>
     /// <param name="rules">Null until the node has loaded its data, which allows everything.</param>
-    public AccountPermissions PermissionsBy(AuthView? rules, ReplicaHost host) =>
+    public AccountPermissions PermissionsBy(AuthView? rules, LocalNode host) =>
         rules is { IsEnabled: true }
             ? rules.PermissionsOf(CredentialOn(host.Replica?.View), host.LeaderTimeMs)
             : AccountPermissions.All;

@@ -13,7 +13,7 @@ namespace RaftStore.Services.Auth;
 /// first token. No single response withdraws a key. Only a change is written to the log. Thread-safe.
 /// </summary>
 internal sealed partial class IssuerKeys(
-    ReplicaHost host,
+    LocalNode host,
     Authorizer permissions,
     IIssuerTransport transport,
     ILogger<IssuerKeys> log

@@ -15,7 +15,7 @@ internal sealed record VerifiedJwt(Jwt Token, Caller Caller);
 
 /// <summary>Checks JSON Web Tokens against the cluster's issuers, by the leader's time (ADR 56). Thread-safe.</summary>
 internal sealed partial class JwtVerifier(
-    ReplicaHost host,
+    LocalNode host,
     Authorizer permissions,
     IssuerKeys keys,
     ILogger<JwtVerifier> log

@@ -18,10 +18,10 @@ internal readonly struct TokenHash(ReadOnlySpan<byte> digest)
     public UInt128 Value { get; } = BinaryPrimitives.ReadUInt128BigEndian(digest);
 
     /// <summary>Generates a new token.</summary>
-    public static string NewToken(ReplicaHost host)
+    public static string NewToken(LocalNode host)
     {
         Span<byte> secret = stackalloc byte[32];
-        host.FillRandom(secret);
+        host.Machine.FillRandom(secret);
         return Prefix + Convert.ToHexStringLower(secret);
     }
 

@@ -55,7 +55,7 @@ internal sealed class BackupScheduler
     /// <summary>How long a stopping node may take to archive its last changes.</summary>
     private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(2);
 
-    private readonly ReplicaHost _host;
+    private readonly LocalNode _host;
     private readonly ServerSettings _settings;
     private readonly ILogger _log;
     private readonly BackupArchive _archive;
@@ -107,7 +107,7 @@ internal sealed class BackupScheduler
     /// The backup target, the S3 endpoint or the encryption key file is not valid.
     /// </exception>
     public BackupScheduler(
-        ReplicaHost host,
+        LocalNode host,
         ServerSettings settings,
         ILoggerFactory loggers,
         BlockingThread? thread = null,

@@ -3,13 +3,14 @@ using RaftStore.Node;
 using RaftStore.Node.Runtime;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
+using RaftStore.Services.Status;
 
 namespace RaftStore.Services.Backup;
 
 /// <summary>
 /// Captures the state for backups, and limits the number of concurrent backups. Both APIs use this service.
 /// </summary>
-internal sealed class BackupService(ReplicaHost host, Authorizer permissions)
+internal sealed class BackupService(LocalNode host, Authorizer permissions)
 {
     /// <summary>
     /// The timeout for a backup client that stops reading. The timeout is long, because the client's disk may stall and
@@ -59,9 +60,9 @@ internal sealed class BackupService(ReplicaHost host, Authorizer permissions)
     )
     {
         long deadlineMs = Math.Min(call.DeadlineMs, host.DefaultDeadlineMs);
-        Problem? refused = isStale
-            ? permissions.CheckCaughtUp()
-            : OutcomeMapper.OfRead(await replica.ConfirmReadAsync(deadlineMs));
+        RequestKind kind = isStale ? RequestKind.StaleRead : RequestKind.Linearizable;
+        Problem? refused = await host.AdmitAsync(kind, deadlineMs, call.WaitsForLeader)
+            ?? (isStale ? null : OutcomeMapper.OfRead(await replica.ConfirmReadAsync(deadlineMs)));
         if (refused is not null)
         {
             return refused;

@@ -23,7 +23,7 @@ namespace RaftStore.Services.Backup;
 /// </remarks>
 /// <param name="stopping">Once this task has ended, a full backup is abandoned.</param>
 internal sealed class BackupWriter(
-    ReplicaHost host,
+    LocalNode host,
     ServerSettings settings,
     BackupArchive archive,
     ILogger log,

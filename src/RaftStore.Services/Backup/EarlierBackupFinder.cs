@@ -7,7 +7,7 @@ namespace RaftStore.Services.Backup;
 /// happens when all machines are lost at once, and the clients would take the empty store for their data.
 /// </summary>
 /// <remarks>Only discovery calls this class, one round at a time.</remarks>
-internal sealed partial class EarlierBackupFinder(ReplicaHost host, ServerSettings settings, ILogger log)
+internal sealed partial class EarlierBackupFinder(LocalNode host, ServerSettings settings, ILogger log)
 {
     private Task _search = Task.CompletedTask;
     private volatile string? _obstacle = "looking for the backups of an earlier cluster";

@@ -51,9 +51,12 @@ internal static class OutcomeMapper
                 + "smaller ranges in several requests, or raise the setting."
         );
 
-    /// <summary>The error of a read replica that has joined, but has not caught up yet.</summary>
-    public static Problem NewReadReplica() =>
-        new(ProblemType.NotCaughtUp, "This read replica is still copying the store. Ask another node, or try again.");
+    /// <summary>The error of a node that <see cref="NodeState.MayLackUsers"/>.</summary>
+    public static Problem MayLackUsers() =>
+        new(
+            ProblemType.NotCaughtUp,
+            "This node has not caught up with the others since it started, so it does not know who may read. Ask another node, or try again."
+        );
 
     /// <summary>The error of a read replica that is short of memory, or else of disk space.</summary>
     public static Problem SuspendedReadReplica(bool hasMemory) =>

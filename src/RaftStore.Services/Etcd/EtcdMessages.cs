@@ -1,6 +1,5 @@
 using RaftStore.Etcd;
 using RaftStore.Kv;
-using RaftStore.Services.Status;
 
 namespace RaftStore.Services.Etcd;
 
@@ -8,7 +7,7 @@ namespace RaftStore.Services.Etcd;
 internal static class EtcdMessages
 {
     /// <summary>The header of a response that refers to a revision.</summary>
-    public static ResponseHeader HeaderAt(this ReplicaHost host, long revision) =>
+    public static ResponseHeader HeaderAt(this LocalNode host, long revision) =>
         new()
         {
             ClusterId = host.Cluster.Value,
@@ -18,13 +17,7 @@ internal static class EtcdMessages
         };
 
     /// <summary>The header of a response that refers to this node's latest revision.</summary>
-    public static ResponseHeader Header(this ReplicaHost host) => host.HeaderAt(host.Replica?.View?.Revision ?? 0);
-
-    /// <inheritdoc cref="HeaderAt(ReplicaHost, long)"/>
-    public static ResponseHeader HeaderAt(this NodeService node, long revision) => node.Host.HeaderAt(revision);
-
-    /// <inheritdoc cref="Header(ReplicaHost)"/>
-    public static ResponseHeader Header(this NodeService node) => node.Host.Header();
+    public static ResponseHeader Header(this LocalNode host) => host.HeaderAt(host.Replica?.View?.Revision ?? 0);
 
     /// <summary>The message for an item.</summary>
     public static KeyValue ToMessage(this in StoredItem item) =>

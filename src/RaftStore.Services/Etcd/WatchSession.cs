@@ -57,7 +57,7 @@ internal sealed class WatchSession : IAsyncDisposable
     /// </summary>
     private static readonly TimeSpan UnauthenticatedLifetime = TimeSpan.FromSeconds(8);
 
-    private readonly ReplicaHost _host;
+    private readonly LocalNode _host;
     private readonly KvService _store;
     private readonly WatchService _service;
     private readonly WatchCall _call;
@@ -121,7 +121,7 @@ internal sealed class WatchSession : IAsyncDisposable
     private volatile ExceptionDispatchInfo? _failure;
 
     public WatchSession(
-        ReplicaHost host,
+        LocalNode host,
         KvService store,
         WatchService watches,
         WatchCall call,

@@ -1,4 +1,5 @@
 using RaftStore.Contracts;
+using RaftStore.Services.Status;
 
 namespace RaftStore.Services.Health;
 
@@ -6,7 +7,14 @@ namespace RaftStore.Services.Health;
 /// <param name="Impact">One of <see cref="HealthImpacts"/>.</param>
 /// <param name="Find">Returns what is wrong now, or null. It reads only memory, and never waits.</param>
 /// <param name="Remedy">What to do, in whole sentences.</param>
-internal sealed record HealthCheck(string Name, string Impact, Func<HealthFault?> Find, string Remedy)
+/// <param name="StandsFor">If set, the check's probe passes exactly while such requests are served.</param>
+internal sealed record HealthCheck(
+    string Name,
+    string Impact,
+    Func<HealthFault?> Find,
+    string Remedy,
+    RequestKind? StandsFor = null
+)
 {
     /// <summary>Describes a fault that this check has found.</summary>
     /// <param name="showsDetail">False for a caller who may not see paths and addresses.</param>

@@ -1,4 +1,4 @@
-using RaftStore.Cluster.Bootstrap;
+using RaftStore.Cluster.Successors;
 using RaftStore.Contracts;
 using RaftStore.Kv;
 using RaftStore.Kv.History;
@@ -23,7 +23,7 @@ namespace RaftStore.Services.Health;
 /// <param name="backups">Null without <c>--backup-to</c>.</param>
 /// <param name="keyFiles">Null without a key file.</param>
 internal sealed class HealthService(
-    NodeService node,
+    LocalNode node,
     ServerSettings settings,
     Authenticator authenticator,
     Authorizer permissions,
@@ -74,7 +74,7 @@ internal sealed class HealthService(
         "Find out which cluster has your data. Stop the nodes of the other, or correct the addresses. "
         + "See 'Another cluster' in docs/troubleshooting.md.";
 
-    private readonly DateTime _startTime = node.Host.Time.GetUtcNow().UtcDateTime;
+    private readonly DateTime _startTime = node.Time.GetUtcNow().UtcDateTime;
 
     /// <summary>
     /// All checks, the gravest first. Those that etcd 3.5.30 has too keep its names. To add a check, add a row here and
@@ -90,7 +90,13 @@ internal sealed class HealthService(
                     + "A read replica needs only an empty directory. If no member can lead, use raftstore recover. "
                     + "See 'A node whose state differs' in docs/troubleshooting.md."
             ),
-            new(SerializableRead, OutOfService, FindMissingState, "If this lasts, read its log."),
+            new(
+                SerializableRead,
+                OutOfService,
+                FindMissingState,
+                "If this lasts, read its log.",
+                RequestKind.StaleRead
+            ),
             new(
                 "files",
                 OutOfService,
@@ -98,12 +104,18 @@ internal sealed class HealthService(
                 "Do not stop the node. If it cannot write its files again, save its state with kvctl snapshot save "
                     + $"rescue.snap --consistency stale --endpoints {settings.Advertise}. See 'Files have vanished' in docs/troubleshooting.md."
             ),
-            new("cluster_id", OutOfService, () => FindForeignNodes(isOutnumbered: true), CorrectAddresses),
+            new(
+                "cluster_id",
+                OutOfService,
+                () => FindForeignNodes(isOutnumbered: true) ?? FindStray(),
+                CorrectAddresses
+            ),
             new(
                 LinearizableRead,
                 OutOfService,
                 FindMissingQuorum,
-                "Start the voters that are down. Check the network between the peer addresses, the peer certificates, and its log."
+                "Start the voters that are down. Check the network between the peer addresses, the peer certificates, and its log.",
+                RequestKind.Linearizable
             ),
             new(
                 "commit",
@@ -185,7 +197,7 @@ internal sealed class HealthService(
             ),
         ];
 
-    private DateTime Now => node.Host.Time.GetUtcNow().UtcDateTime;
+    private DateTime Now => node.Time.GetUtcNow().UtcDateTime;
 
     /// <summary>The checks that fail now, the gravest first. Never waits.</summary>
     /// <param name="showsDetails">False for a caller who may not see paths and addresses.</param>
@@ -308,29 +320,29 @@ internal sealed class HealthService(
     }
 
     /// <summary>True if no check takes the node out of service now. Never waits.</summary>
-    public bool IsInService() => Checks.All(check => check.Impact != OutOfService || check.Find() is null);
+    public bool IsInService() =>
+        node.Check(RequestKind.Linearizable) is null
+        && Checks.All(check => check.Impact != OutOfService || check.Find() is null);
 
     /// <summary>
-    /// Runs a check for a probe. A probe may wait, so it tries a linearizable read, and does not rely on the last
-    /// heartbeat.
+    /// Runs a check for a probe. The two checks for reads fail whenever those are refused, even if another check has
+    /// the reason. A probe may wait, so it tries a linearizable read, and does not rely on the last heartbeat.
     /// </summary>
     /// <returns>Null if the check passes.</returns>
     public async ValueTask<HealthFault?> ProbeAsync(HealthCheck check)
     {
-        if (check.Name != LinearizableRead)
+        if (check.StandsFor is not { } kind)
         {
             return check.Find();
         }
 
-        if (!node.IsStarted)
+        Problem? refused = node.Check(kind);
+        if (kind == RequestKind.Linearizable)
         {
-            return FindMissingState();
+            refused ??= OutcomeMapper.OfRead(await node.ConfirmReadAsync(ProbeTimeoutMs));
         }
 
-        RefusalReason refusal = await node.ConfirmReadAsync(ProbeTimeoutMs);
-        return OutcomeMapper.OfRead(refusal) is { } problem
-            ? FindMissingQuorum() ?? new HealthFault(problem.Detail)
-            : null;
+        return refused is null ? null : check.Find() ?? FaultOf(refused);
     }
 
     /// <summary>Probes the checks that take a node out of service.</summary>
@@ -363,6 +375,8 @@ internal sealed class HealthService(
         return problems;
     }
 
+    private static HealthFault? FaultOf(Problem? refused) => refused is null ? null : new(refused.Detail);
+
     private static HealthFault? FindGreedyClient(NodeStatus status) =>
         status.Queued is [{ Waiting: >= ManyQueued } most, ..]
             ? new(
@@ -384,14 +398,14 @@ internal sealed class HealthService(
     /// <summary>True if lack of space, and not a compaction that somebody asked for, has left little history.</summary>
     private bool IsHistoryShort()
     {
-        using KvReader? reader = node.Host.Replica?.OpenReader();
+        using KvReader? reader = node.Replica?.OpenReader();
         if (reader?.View is not { EvictedRevision: > 0 } view || view.EvictedRevision < view.CompactedRevision)
         {
             return false;
         }
 
         return view.CompactedRevision == view.Revision
-            || node.Host.LeaderTimeMs - reader.TimeAfter(view.CompactedRevision) < ShortHistoryMs;
+            || node.LeaderTimeMs - reader.TimeAfter(view.CompactedRevision) < ShortHistoryMs;
     }
 
     private HealthFault? FindPlaintext(NodeStatus status)
@@ -419,32 +433,21 @@ internal sealed class HealthService(
             ? null
             : new("The node is quarantined, because its state differs from the others'");
 
-    private HealthFault? FindMissingState()
-    {
-        if (node.Stopping.IsCancellationRequested)
+    /// <summary>Says more than a refused read does. Passes for a quarantine, which has its own check.</summary>
+    private HealthFault? FindMissingState() =>
+        node.State switch
         {
-            return new("The node is shutting down");
-        }
-
-        if (node.StatusOrNull is not { } status)
-        {
-            return new($"The node has not started: {node.PhaseDetail}");
-        }
-
-        if (status.Loading is { } loading)
-        {
-            return new(
+            { IsStopping: true } => new("The node is shutting down"),
+            { Obstacle: { } obstacle } => new($"The node has not started: {obstacle}"),
+            { Status.Loading: { } loading } => new(
                 $"The node is loading a snapshot: {loading.LoadedBytes >> 20} of {loading.LengthBytes >> 20} MiB"
-            );
-        }
+            ),
+            { Status.Divergence: not null } => null,
+            _ => FaultOf(node.Check(RequestKind.StaleRead)),
+        };
 
-        if (!node.Host.ForeignNodes.IsKnown)
-        {
-            return new("The node is asking its peers which cluster they belong to");
-        }
-
-        return node.ReadReplicaProblem is { } problem ? new(problem.Detail) : null;
-    }
+    private HealthFault? FindStray() =>
+        node.State.IsStray ? new($"The node serves only stale reads: {ForeignNodes.StrayAdvice}") : null;
 
     private HealthFault? FindLostFiles() =>
         node.StatusOrNull?.LostFiles switch
@@ -466,7 +469,7 @@ internal sealed class HealthService(
     /// </summary>
     private HealthFault? FindForeignNodes(bool isOutnumbered)
     {
-        ForeignNodes found = node.Host.ForeignNodes;
+        ForeignNodes found = node.ForeignNodes;
         if (found.IsOutnumbering != isOutnumbered || found.Nodes.IsEmpty)
         {
             return null;
@@ -505,13 +508,15 @@ internal sealed class HealthService(
             return new("The node has no leader, so it serves only stale reads");
         }
 
+        if (node.State.IsOverdue)
+        {
+            return new("The node is asking its peers which cluster they belong to");
+        }
+
         // A negative time means that the node does not know when its state was last up to date.
         if (status.FreshAsOfMs < 0)
         {
-            // A confirmed read also proves that the node has caught up once.
-            return node.Counters.ConfirmedReads == 0
-                ? new("The node has not caught up with its leader since it started")
-                : null;
+            return node.HasCaughtUp ? null : new("The node has not caught up with its leader since it started");
         }
 
         bool isBehind =
@@ -625,7 +630,7 @@ internal sealed class HealthService(
         Caller self = authenticator.Identify(
             anonymous: default,
             rules,
-            node.PeerCertificates?.Current.Certificate.TargetCertificate
+            node.Machine.PeerCertificates?.Current.Certificate.TargetCertificate
         );
         Problem? refusal = permissions.Check(new ServiceCallContext(self, RequiredPermission.Members), rules);
         return refusal is null
@@ -643,7 +648,7 @@ internal sealed class HealthService(
 
     private HealthFault? FindFailingJobs()
     {
-        JobFailure[] failures = node.Host.Supervisor.FindFailingJobs();
+        JobFailure[] failures = node.Supervisor.FindFailingJobs();
         if (failures.Length == 0)
         {
             return null;
@@ -661,7 +666,9 @@ internal sealed class HealthService(
         string[] warnings =
         [
             .. node
-                .Certificates.SelectMany(files => new[] { files.DescribeProblem(Now), files.Revocations?.Problem })
+                .Machine.Certificates.SelectMany(files =>
+                    new[] { files.DescribeProblem(Now), files.Revocations?.Problem }
+                )
                 .OfType<string>()
                 .Distinct(),
         ];

@@ -1,7 +1,6 @@
 using RaftStore.Backup;
 using RaftStore.Contracts;
 using RaftStore.Services.Backup;
-using RaftStore.Services.Status;
 using RaftStore.Storage.Encryption;
 using RaftStore.Storage.Files;
 
@@ -13,7 +12,7 @@ namespace RaftStore.Services.Health;
 /// </summary>
 /// <param name="backups">Null without <c>--backup-to</c>.</param>
 internal sealed partial class KeyFileMonitor(
-    NodeService node,
+    LocalNode node,
     ServerSettings settings,
     ILogger<KeyFileMonitor> log,
     BackupScheduler? backups = null
@@ -38,7 +37,7 @@ internal sealed partial class KeyFileMonitor(
         while (true)
         {
             await JoinCheck().WaitAsync(stoppingToken);
-            await node.Host.DelayAsync(IntervalMs, stoppingToken);
+            await node.DelayAsync(IntervalMs, stoppingToken);
         }
     }
 
@@ -48,7 +47,7 @@ internal sealed partial class KeyFileMonitor(
     public async Task<DataKeyStatus?> CheckAsync(TimeSpan timeout)
     {
         Task<DataKeyStatus?> check = JoinCheck();
-        Task waiting = check.WaitAsync(timeout, node.Host.Time);
+        Task waiting = check.WaitAsync(timeout, node.Time);
         await waiting.ConfigureAwait(
             ConfigureAwaitOptions.ContinueOnCapturedContext | ConfigureAwaitOptions.SuppressThrowing
         );

@@ -64,7 +64,7 @@ internal sealed record RevertQuery(ReadOnlyMemory<byte> Prefix, Moment Moment, R
 /// <see cref="RevisionCompactedException"/> if the history is compacted during a scan. A reader must come from
 /// <see cref="KvService.ScanAsync"/>.
 /// </remarks>
-internal sealed class HistoryService(KvService store, FairQueuing fairness, ReplicaHost host)
+internal sealed class HistoryService(KvService store, FairQueuing fairness, LocalNode host)
 {
     /// <summary>A step takes about 100 microseconds.</summary>
     private const int StepsPerTimeSlice = 8;

@@ -8,6 +8,7 @@ using RaftStore.Services.Errors;
 using RaftStore.Services.Inspection;
 using RaftStore.Services.Limits;
 using RaftStore.Services.Overload;
+using RaftStore.Services.Status;
 
 namespace RaftStore.Services.Keys;
 
@@ -16,7 +17,7 @@ namespace RaftStore.Services.Keys;
 /// only parse requests and write responses, and may call this service from any thread. The node must be bootstrapped.
 /// </summary>
 internal sealed class KvService(
-    ReplicaHost host,
+    LocalNode host,
     Authorizer permissions,
     NodeQuota quota,
     TrafficSampler traffic,
@@ -70,6 +71,12 @@ internal sealed class KvService(
     )
     {
         long deadlineMs = DeadlineOf(call);
+        RequestKind kind = constraints.IsStale ? RequestKind.StaleRead : RequestKind.Linearizable;
+        if (await host.AdmitAsync(kind, deadlineMs, call.WaitsForLeader) is { } unavailable)
+        {
+            return ReadOutcome.Refused(unavailable);
+        }
+
         bool awaitsRevision = constraints.MinRevision > (View?.Revision ?? 0);
         if (!constraints.IsStale)
         {
@@ -467,7 +474,7 @@ internal sealed class KvService(
     private async ValueTask<RefusalReason?> WaitForLargeWritesAsync(ServiceCallContext call)
     {
         byte[] lots = new byte[LooksBeforeLargeWrite];
-        host.FillRandom(lots);
+        host.Machine.FillRandom(lots);
         long waitedMs = 0;
         foreach (byte lot in lots)
         {
@@ -489,27 +496,6 @@ internal sealed class KvService(
     }
 
     /// <summary>
-    /// Holds a write until a node that was cut off has asked for a successor of its cluster. Otherwise the node could
-    /// acknowledge the write, and then be superseded with it.
-    /// </summary>
-    /// <returns>False if the write must be refused.</returns>
-    private async ValueTask<bool> WaitUntilAskedAsync(ServiceCallContext call)
-    {
-        while (host.MustAskForSuccessor)
-        {
-            bool isLeaderless = Replica.Status.IsLeaderless && !call.WaitsForLeader;
-            if (isLeaderless || host.Clock.NowMs >= call.DeadlineMs || host.Stopping.IsCancellationRequested)
-            {
-                return false;
-            }
-
-            await host.DelayAsync(settings.HeartbeatMs);
-        }
-
-        return true;
-    }
-
-    /// <summary>
     /// Checks a command, proposes it, and waits for its outcome. A usual write is suspended only once, at the end.
     /// </summary>
     /// <param name="unguarded">
@@ -525,24 +511,17 @@ internal sealed class KvService(
         ContinuationThread resumeOn = ContinuationThread.ThreadPool
     )
     {
-        if (host.MustAskForSuccessor)
+        // Both waits count towards the request's timeout.
+        call = call with { DeadlineMs = DeadlineOf(call) };
+        if (await host.AdmitAsync(RequestKind.Linearizable, call.DeadlineMs, call.WaitsForLeader) is { } unavailable)
         {
-            call = call with { DeadlineMs = DeadlineOf(call) };
-            if (!await WaitUntilAskedAsync(call))
-            {
-                return RefuseWrite(RefusalReason.NoLeader);
-            }
+            return new ChangeOutcome(default, unavailable);
         }
 
         AdmissionTicket admission = fairness.Admit(call, seats, isWrite: true);
-        if (admission.Queued is not null)
+        if (admission.Queued is not null && !await admission.Queued)
         {
-            // The wait in the queue counts towards the request's timeout.
-            call = call with { DeadlineMs = DeadlineOf(call) };
-            if (!await admission.Queued)
-            {
-                return new ChangeOutcome(default, fairness.Explain(admission.Queued));
-            }
+            return new ChangeOutcome(default, fairness.Explain(admission.Queued));
         }
 
         bool isApplied = false;
@@ -591,12 +570,7 @@ internal sealed class KvService(
                 );
             }
 
-            ProposalOutcome written = await Replica.WriteAsync(
-                command,
-                DeadlineOf(call),
-                resumeOn,
-                call.WaitsForLeader
-            );
+            ProposalOutcome written = await Replica.WriteAsync(command, call.DeadlineMs, resumeOn, call.WaitsForLeader);
             isApplied = written.Certainty == WriteCertainty.Applied;
             extraCost = RequestCost.SeatsOf(written.Result.Cost);
             AddToTotalCost(written.Result);
@@ -728,13 +702,8 @@ internal sealed class KvService(
         };
     }
 
-    private Problem? CheckView(KvView? view, in ReadConstraints constraints, long stalenessMs)
+    private static Problem? CheckView(KvView? view, in ReadConstraints constraints, long stalenessMs)
     {
-        if (constraints.IsStale && permissions.CheckCaughtUp() is { } notCaughtUp)
-        {
-            return notCaughtUp;
-        }
-
         if (constraints.MaxStalenessMs is { } maxMs && stalenessMs > maxMs)
         {
             return TooStale(stalenessMs, maxMs);

@@ -4,6 +4,7 @@ using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Keys;
 using RaftStore.Services.Overload;
+using RaftStore.Services.Status;
 
 namespace RaftStore.Services.Leases;
 
@@ -25,7 +26,7 @@ internal sealed class LeaseService
 
     private static readonly ServiceCallContext OwnCall = new(Caller.Cluster, RequiredPermission.Authenticated);
 
-    private readonly ReplicaHost _host;
+    private readonly LocalNode _host;
     private readonly KvService _store;
     private readonly Authorizer _permissions;
 
@@ -42,7 +43,7 @@ internal sealed class LeaseService
     /// </summary>
     private volatile bool _isTooSlow;
 
-    public LeaseService(ReplicaHost host, KvService store, Authorizer permissions)
+    public LeaseService(LocalNode host, KvService store, Authorizer permissions)
     {
         _host = host;
         _store = store;
@@ -59,6 +60,11 @@ internal sealed class LeaseService
     public async ValueTask<ChangeOutcome> RenewAsync(ServiceCallContext call, long id)
     {
         call.Audit?.Lease = id;
+        long deadlineMs = _store.DeadlineOf(call);
+        if (await _host.AdmitAsync(RequestKind.Linearizable, deadlineMs, call.WaitsForLeader) is { } unavailable)
+        {
+            return new ChangeOutcome(default, unavailable);
+        }
 
         // The permission is checked here and not by the state machine, so that one batch can renew the leases of many
         // callers.
@@ -246,7 +252,7 @@ internal sealed class LeaseService
     {
         // A cluster that never had a user saves the round trip. In any other, authentication may have just been turned
         // on.
-        bool hasNoUsers = _permissions is { HasCaughtUp: true, Rules.Revision: 0 };
+        bool hasNoUsers = _host.HasCaughtUp && _permissions.Rules?.Revision == 0;
         if (call.Caller.Account == AuthAccount.ClusterNumber || hasNoUsers)
         {
             return null;

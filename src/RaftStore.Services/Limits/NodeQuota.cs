@@ -9,7 +9,7 @@ namespace RaftStore.Services.Limits;
 /// it enforces its quota by making the whole cluster read-only. The cluster stays read-only until an operator allows
 /// writes again.
 /// </summary>
-internal sealed class NodeQuota(ReplicaHost host, ServerSettings settings, ILogger<NodeQuota> log)
+internal sealed class NodeQuota(LocalNode host, ServerSettings settings, ILogger<NodeQuota> log)
 {
     /// <summary>
     /// The pause after an attempt to make the store read-only, in milliseconds. Without a leader, an attempt fails at

@@ -18,7 +18,7 @@ namespace RaftStore.Services.Locks;
 /// </para>
 /// </remarks>
 internal sealed class LockService(
-    ReplicaHost host,
+    LocalNode host,
     KvService store,
     LeaseService leases,
     Authorizer permissions,

@@ -8,7 +8,7 @@ namespace RaftStore.Services.Locks;
 /// All requests are woken while the node's state may be older than this many milliseconds, as they could miss their
 /// turn.
 /// </param>
-internal sealed class LockWaiters(ReplicaHost host, int maxStalenessMs)
+internal sealed class LockWaiters(LocalNode host, int maxStalenessMs)
 {
     private readonly Lock _gate = new();
     private readonly HashSet<Waiter> _waiting = [];

@@ -12,7 +12,7 @@ namespace RaftStore.Services.Members;
 /// Checks which node is at a member's peer address before a membership change. With a mistyped address, the member
 /// would never catch up, or the cluster would keep dialling the wrong node.
 /// </summary>
-internal sealed class MemberReachability(MemberHost host)
+internal sealed class MemberReachability(LocalNode host)
 {
     /// <summary>
     /// Timeout for the whole check, in milliseconds. This timeout must be shorter than the request timeout, which is a

@@ -6,6 +6,7 @@ using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
+using RaftStore.Services.Status;
 
 namespace RaftStore.Services.Members;
 
@@ -71,7 +72,7 @@ internal readonly record struct MemberChangeOutcome(
 /// instance, the id of the node's data directory. So an instance of 0 means an operator's request, or a member that no
 /// node has claimed yet. A different instance under a known name means that the old directory may be lost.
 /// </remarks>
-internal sealed class MemberService(MemberHost host, Authorizer permissions)
+internal sealed class MemberService(LocalNode host, Authorizer permissions)
 {
     private readonly MemberReachability _reachability = new(host);
 
@@ -294,7 +295,7 @@ internal sealed class MemberService(MemberHost host, Authorizer permissions)
     /// <param name="to">The new leader; none to pick the best candidate.</param>
     public async ValueTask<MemberChangeOutcome> TransferAsync(ServiceCallContext call, NodeId to)
     {
-        if (await permissions.CheckNewestAsync(call, DeadlineOf(call)) is { } forbidden)
+        if (await permissions.CheckNewestAsync(call, RequestKind.Administration, DeadlineOf(call)) is { } forbidden)
         {
             return new MemberChangeOutcome(default, Members, forbidden);
         }
@@ -338,11 +339,12 @@ internal sealed class MemberService(MemberHost host, Authorizer permissions)
         Func<ValueTask<Problem?>>? check = null
     )
     {
-        Problem? refused = await permissions.CheckNewestAsync(call, DeadlineOf(call));
+        Problem? refused = await permissions.CheckNewestAsync(call, RequestKind.Administration, DeadlineOf(call));
         if (refused is null && check is not null)
         {
             // The validation asks other machines, which may take seconds.
-            refused = await check() ?? await permissions.CheckNewestAsync(call, DeadlineOf(call));
+            refused = await check()
+                ?? await permissions.CheckNewestAsync(call, RequestKind.Administration, DeadlineOf(call));
         }
 
         if (refused is not null)

@@ -4,11 +4,12 @@ using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
+using RaftStore.Services.Status;
 
 namespace RaftStore.Services.Members;
 
 /// <summary>Finalizes a rolling upgrade. The node must be bootstrapped.</summary>
-internal sealed class UpgradeService(NodeHost host, Authorizer permissions)
+internal sealed class UpgradeService(LocalNode host, Authorizer permissions)
 {
     /// <summary>
     /// Raises the rules version to the newest one that any member supports. Every member must confirm that it supports
@@ -24,7 +25,7 @@ internal sealed class UpgradeService(NodeHost host, Authorizer permissions)
         // The permission check waits until this node has caught up with the leader, so the state that is read below is
         // current.
         long deadlineMs = Math.Min(call.DeadlineMs, host.DefaultDeadlineMs);
-        if (await permissions.CheckNewestAsync(call, deadlineMs) is { } refused)
+        if (await permissions.CheckNewestAsync(call, RequestKind.Linearizable, deadlineMs) is { } refused)
         {
             return (default, default, refused);
         }
@@ -46,7 +47,7 @@ internal sealed class UpgradeService(NodeHost host, Authorizer permissions)
         }
 
         Problem? problem = Refusal(replica.Status.Configuration, supported, newest)
-            ?? await permissions.CheckNewestAsync(call, deadlineMs)
+            ?? await permissions.CheckNewestAsync(call, RequestKind.Linearizable, deadlineMs)
             ?? OutcomeMapper.OfWrite(await replica.WriteAsync(new UpgradeRulesCommand(newest).Encode(), deadlineMs));
         return (active, newest, problem);
     }

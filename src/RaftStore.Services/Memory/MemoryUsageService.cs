@@ -17,7 +17,7 @@ namespace RaftStore.Services.Memory;
 internal sealed record MemoryUsage(long ResidentBytes, long LimitBytes, (string Name, long Bytes)[] Parts);
 
 /// <summary>Measures the node's memory for the status and the metrics.</summary>
-internal sealed class MemoryUsageService(NodeHost host, WatchService watches)
+internal sealed class MemoryUsageService(LocalNode host, WatchService watches)
 {
     /// <summary>Measures the node's memory by part.</summary>
     public MemoryUsage Measure()

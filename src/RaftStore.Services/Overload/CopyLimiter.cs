@@ -10,7 +10,7 @@ namespace RaftStore.Services.Overload;
 /// A request waits here only once it has arrived. Over HTTP/2, one that waited with an unread body would fill the
 /// connection's window, and so starve the requests that it waits for.
 /// </remarks>
-internal sealed class CopyLimiter(ReplicaHost host, ServerSettings settings) : IDisposable
+internal sealed class CopyLimiter(LocalNode host, ServerSettings settings) : IDisposable
 {
     /// <summary>The unit of a permit. A shorter request does not wait, so that no flood can hold it up.</summary>
     public const int UnitBytes = 64 << 10;
@@ -41,5 +41,5 @@ internal sealed class CopyLimiter(ReplicaHost host, ServerSettings settings) : I
     public void Dispose() => _limiter.Dispose();
 
     /// <summary>A thirty-second of the budget: one transaction of the default size on the smallest node.</summary>
-    private static int UnitsOf(ReplicaHost host) => (int)(host.Budget.TotalBytes / 32 / UnitBytes);
+    private static int UnitsOf(LocalNode host) => (int)(host.Budget.TotalBytes / 32 / UnitBytes);
 }

@@ -17,7 +17,7 @@ namespace RaftStore.Services.Overload;
 /// time slices of scans, and the writes that may change or compare many keys. See <c>docs/reference/overload.md</c> and
 /// ADR 35.
 /// </remarks>
-internal sealed partial class FairQueuing(ReplicaHost host, ServerSettings settings, ILoggerFactory loggers)
+internal sealed partial class FairQueuing(LocalNode host, ServerSettings settings, ILoggerFactory loggers)
 {
     /// <summary>A long write with this estimate is large: it takes all of its client's seats.</summary>
     public const long LargeWriteSeats = 8192;
@@ -198,7 +198,7 @@ internal sealed partial class FairQueuing(ReplicaHost host, ServerSettings setti
         return new AdmissionTicket(queued, permit, cost - seats);
     }
 
-    private static PriorityLevel NewSharedLevel(string name, ReplicaHost host)
+    private static PriorityLevel NewSharedLevel(string name, LocalNode host)
     {
         AdaptiveLimit limit = new(MinSeats, MaxSeats, TargetDelay, () => host.StartedReplica.Counters.ApplyTimeUs);
         return new PriorityLevel(name, limit, host.Supervisor);

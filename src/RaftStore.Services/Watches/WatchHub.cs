@@ -34,7 +34,7 @@ internal enum WatchStallReason
 /// <param name="maxStalenessMs">
 /// Watches count as stalled if the node's state may be older than this many milliseconds.
 /// </param>
-internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
+internal sealed class WatchHub(LocalNode host, long maxStalenessMs)
 {
     /// <summary>
     /// How often the hub checks the node's condition, and whether there are still any watches, in milliseconds.

@@ -9,9 +9,9 @@ namespace RaftStore.Services.Watches;
 /// What all watches of one request have in common. A request may have tens of thousands, so they do not each keep a
 /// copy.
 /// </summary>
-internal sealed class WatchOwner(ReplicaHost host, WatchHub hub, FairQueuing fairness, ServiceCallContext call)
+internal sealed class WatchOwner(LocalNode host, WatchHub hub, FairQueuing fairness, ServiceCallContext call)
 {
-    public ReplicaHost Host => host;
+    public LocalNode Host => host;
 
     public WatchHub Hub => hub;
 

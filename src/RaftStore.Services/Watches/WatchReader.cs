@@ -31,7 +31,7 @@ internal sealed class WatchReader
         into.Capacity = 0;
         _stream.ReleaseMessages();
 
-        ReplicaHost host = _stream.Owner.Host;
+        LocalNode host = _stream.Owner.Host;
         long endMs = host.Clock.NowMs + (long)timeout.TotalMilliseconds;
         while (true)
         {

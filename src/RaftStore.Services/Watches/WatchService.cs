@@ -10,7 +10,7 @@ namespace RaftStore.Services.Watches;
 
 /// <summary>Opens watches for every API. Thread-safe.</summary>
 internal sealed class WatchService(
-    ReplicaHost host,
+    LocalNode host,
     KvService store,
     Authorizer permissions,
     FairQueuing fairness,

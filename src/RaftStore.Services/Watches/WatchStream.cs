@@ -126,7 +126,7 @@ internal sealed class WatchStream : IDisposable
             && (Hub.Stall == WatchStallReason.Behind || (Hub.Stall == WatchStallReason.NoLeader && Owner.NeedsLeader))
         );
 
-    private ReplicaHost Host => Owner.Host;
+    private LocalNode Host => Owner.Host;
 
     private WatchHub Hub => Owner.Hub;
 

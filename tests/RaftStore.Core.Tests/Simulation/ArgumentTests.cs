@@ -13,7 +13,11 @@ public sealed class ArgumentTests
     [InlineData("--seed is for a single run", "--seed", "1", "--first", "2")]
     [InlineData("--seeds must be at least 1", "--seeds", "0")]
     [InlineData("--scenario needs a name", "--scenario")]
-    [InlineData("the scenarios are cluster, deployment, healing, leases, backups, client, etcd", "--scenario", "foo")]
+    [InlineData(
+        "the scenarios are cluster, deployment, healing, succession, leases, backups, client, etcd",
+        "--scenario",
+        "foo"
+    )]
     public async Task Program_WrongArguments_SaysWhichAndWhereToLook(string expected, params string[] arguments)
     {
         string program = Path.ChangeExtension(typeof(TracePrinter).Assembly.Location, ".dll");

@@ -64,7 +64,7 @@ public sealed class ScriptedTests
             );
             cluster.Isolate(behind);
             behind.Start();
-            Assert.False(behind.Host!.Permissions.Rules!.IsEnabled);
+            Assert.False(behind.Services!.Permissions.Rules!.IsEnabled);
 
             // The node catches up just after it has given up asking the leader about the token. A put is refused
             // before its token is read, but a transfer must also work on a node that does not serve.
@@ -75,7 +75,7 @@ public sealed class ScriptedTests
             http.DefaultRequestHeaders.Authorization = new("Bearer", login.Token);
             using StringContent body = new("{}");
             Task<HttpResponseMessage> transfer = http.PostAsync("/v1/cluster/transfer", body);
-            await cluster.DelayAsync(TimeSpan.FromMilliseconds(behind.Host.Settings.RequestTimeoutMs + 100));
+            await cluster.DelayAsync(TimeSpan.FromMilliseconds(behind.Services.Settings.RequestTimeoutMs + 100));
             cluster.Heal();
 
             Assert.Equal(StatusCode.Unavailable, (await Assert.ThrowsAsync<RpcException>(() => put)).StatusCode);
@@ -92,7 +92,7 @@ public sealed class ScriptedTests
             await etcd.CallAsync(EtcdMethods.UserAdd, new AuthNameRequest { Name = "root", Password = "secret" });
             await etcd.CallAsync(EtcdMethods.UserGrantRole, new UserGrantRoleRequest { User = "root", Role = "root" });
             await etcd.CallAsync(EtcdMethods.AuthEnable, new EmptyRequest());
-            Assert.Null(behind.Host!.Permissions.Rules!.FindUser("root"));
+            Assert.Null(behind.Services!.Permissions.Rules!.FindUser("root"));
 
             Assert.Equal(HttpStatusCode.ServiceUnavailable, await GetAsync("root:secret"u8.ToArray()));
 
@@ -129,13 +129,13 @@ public sealed class ScriptedTests
             SimulatedMachine follower = world.Machines.First(machine => machine != world.Leader);
             follower.Kill("killed");
             follower.Start();
-            Assert.NotNull(follower.Host!.Permissions.CheckCaughtUp());
+            Assert.NotNull(follower.Services!.Permissions.CheckCaughtUp());
 
             _ = follower.Replica!.ConfirmReadAsync(follower.NowMs + MaxWaitMs).AsTask();
             Assert.True(world.Within(MaxWaitMs, () => follower.Replica.Counters.ConfirmedReads > 0));
             if (follower.Replica.Status.FreshAsOfMs < 0)
             {
-                Assert.Null(follower.Host.Permissions.CheckCaughtUp());
+                Assert.Null(follower.Services.Permissions.CheckCaughtUp());
                 return;
             }
         }

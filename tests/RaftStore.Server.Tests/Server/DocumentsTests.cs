@@ -1,6 +1,7 @@
 using RaftStore.Server.Requests;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Auth;
+using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Tests;
 
@@ -51,7 +52,7 @@ public sealed class DocumentsTests(OneNode node) : IClassFixture<OneNode>
             )
             .Select(route =>
                 $"| `{route.Path.Replace("**", "")}` | {string.Join(", ", route.Methods)} | "
-                + $"{NameOf(route.Policy.NodeState)} | {(route.Permission == RequiredPermission.None ? "" : NameOf(route.Permission))} |"
+                + $"{NameOf(route.Policy.Kind)} | {(route.Permission == RequiredPermission.None ? "" : NameOf(route.Permission))} |"
             );
 
         IEnumerable<string> table = Lines().SkipWhile(line => !line.StartsWith("| path | methods |")).Skip(2);
@@ -65,14 +66,14 @@ public sealed class DocumentsTests(OneNode node) : IClassFixture<OneNode>
     private static string NameOf(RequiredPermission permission) =>
         permission.ToString().Replace(", OrSelf", ", or none to change your own password").ToLowerInvariant();
 
-    private static string NameOf(RequiredNodeState state) =>
-        state switch
+    private static string NameOf(RequestKind? kind) =>
+        kind switch
         {
-            RequiredNodeState.None => "",
-            RequiredNodeState.Bootstrapped => "a formed cluster",
-            RequiredNodeState.Running => "a node that is not shutting down",
-            RequiredNodeState.Serving => "a serving node",
-            _ => throw new ArgumentOutOfRangeException(nameof(state), state, "Not a node state."),
+            null => "",
+            RequestKind.ClusterStatus => "a formed cluster",
+            RequestKind.Administration => "a node that is not shutting down",
+            RequestKind.StaleRead => "a serving node",
+            _ => throw new ArgumentOutOfRangeException(nameof(kind), kind, "No route needs that."),
         };
 
     private static string[] Lines() => File.ReadAllLines(Path.Combine(Repository.Root, "docs", "http-api.md"));

@@ -10,13 +10,13 @@ internal sealed class BackupProcess : ILoggerFactory, ILogger
 {
     private readonly SimulatedWorld _world;
 
-    public BackupProcess(SimulatedWorld world, SimulatedHost host, ServerSettings settings)
+    public BackupProcess(SimulatedWorld world, SimulatedServices host, ServerSettings settings)
     {
         _world = world;
-        Id = host.Id;
+        Id = host.Node.Id;
         Thread = new SimulatedThread(host.MachineClock);
         Scheduler = new BackupScheduler(
-            host,
+            host.Node,
             settings,
             this,
             Thread,

@@ -27,18 +27,18 @@ internal sealed class BootstrapInvariants(SimulatedWorld world)
     )> _asks = [];
 
     /// <summary>Called when a machine has chosen the initial members.</summary>
-    public void OnMembersChosen(BootstrapHost node) =>
+    public void OnMembersChosen(DirectNode node) =>
         _firm[node.Name] = new IncarnationTimestamp(node.Incarnation, world.Events.NowUs);
 
     /// <summary>
     /// Called when a machine receives a probe during peer discovery. A machine that receives a probe learns that the
     /// sender exists.
     /// </summary>
-    public void Asked(string caller, int callerIncarnation, BootstrapHost asked) =>
+    public void Asked(string caller, int callerIncarnation, DirectNode asked) =>
         _asks.Add((caller, callerIncarnation, asked.Name, asked.Incarnation, world.Events.NowUs));
 
     /// <summary>Called when the disk of a machine is empty again.</summary>
-    public void Wiped(BootstrapHost node) => _durable.Remove(node.Name);
+    public void Wiped(DirectNode node) => _durable.Remove(node.Name);
 
     /// <summary>
     /// Called when an operator abandons a stuck or duplicate cluster and wipes the disks of its members.
@@ -46,14 +46,14 @@ internal sealed class BootstrapInvariants(SimulatedWorld world)
     public void GivenUp(ClusterId cluster) => _formed.Remove(cluster.Value);
 
     /// <summary>A machine that joins must never have bootstrapped a cluster.</summary>
-    public void Joins(BootstrapHost node) =>
+    public void Joins(DirectNode node) =>
         SimAssert.That(
             !_durable.ContainsKey(node.Name),
             $"{node.Name} asks to join, although its disk says that it is bootstrapping a cluster"
         );
 
     /// <summary>Checks a machine's durable identity against its previous durable identity.</summary>
-    public void Found(BootstrapHost node, NodeIdentity? identity)
+    public void Found(DirectNode node, NodeIdentity? identity)
     {
         NodeIdentity? before = _durable.GetValueOrDefault(node.Name);
         if (identity is null)
@@ -85,7 +85,7 @@ internal sealed class BootstrapInvariants(SimulatedWorld world)
     public bool HasMajority(ClusterId cluster) =>
         _formed.TryGetValue(cluster.Value, out BootstrappedCluster? bootstrapped) && bootstrapped.HasMajority;
 
-    private void CheckList(BootstrapHost node, NodeIdentity identity)
+    private void CheckList(DirectNode node, NodeIdentity identity)
     {
         Configuration list = identity.InitialMembers;
         int expected = world.Profile.Machines;

@@ -35,8 +35,7 @@ internal sealed class SimulatedBootstrap
     private readonly DiscoveryFaults _faults;
     private readonly SimulatedRpc _calls;
     private readonly BootstrapFaults _injector;
-    private readonly List<BootstrapHost> _nodes = [];
-    private readonly Dictionary<SimulatedMachine, BootstrapHost> _laterMembers = [];
+    private readonly List<DirectNode> _nodes = [];
     private long _healedUs;
 
     public SimulatedBootstrap(SimulatedWorld world, MembershipWorkload membership, DiscoveryFaults faults)
@@ -51,7 +50,7 @@ internal sealed class SimulatedBootstrap
         _injector = new BootstrapFaults(world, this, faults, _calls.Network);
         for (int i = 0; i < world.Profile.Machines + faults.Spares; i++)
         {
-            _nodes.Add(new BootstrapHost(world, membership, world.AddMachine(), this));
+            _nodes.Add(new DirectNode(world, world.AddMachine(), this));
         }
     }
 
@@ -59,7 +58,7 @@ internal sealed class SimulatedBootstrap
 
     public BootstrapInvariants Rules { get; }
 
-    public IReadOnlyList<BootstrapHost> Nodes => _nodes;
+    public IReadOnlyList<DirectNode> Nodes => _nodes;
 
     /// <summary>The machines that DNS should list: those that are running or will run soon.</summary>
     public IEnumerable<SimulatedMachine> Present =>
@@ -79,7 +78,7 @@ internal sealed class SimulatedBootstrap
     /// <summary>Runs until a cluster has bootstrapped.</summary>
     public void Run()
     {
-        foreach (BootstrapHost node in _nodes)
+        foreach (DirectNode node in _nodes)
         {
             _world.Events.After(_random.Between(0, 1 + (1000L * _faults.MaxStartLateMs)), node.Start);
         }
@@ -113,7 +112,7 @@ internal sealed class SimulatedBootstrap
         _healedUs = _world.Events.NowUs;
         _calls.Network.Heal();
         _calls.Network.Faults = NetworkFaults.None;
-        foreach (BootstrapHost node in _nodes)
+        foreach (DirectNode node in _nodes)
         {
             if (!node.IsOver)
             {
@@ -134,7 +133,7 @@ internal sealed class SimulatedBootstrap
         string address,
         byte[] request,
         int timeoutMs,
-        Func<BootstrapHost, byte[], byte[]?> serve
+        Func<DirectNode, byte[], byte[]?> serve
     )
     {
         TaskCompletionSource<byte[]?> response = new();
@@ -150,7 +149,7 @@ internal sealed class SimulatedBootstrap
                 asked,
                 request,
                 1000L * timeoutMs,
-                arrived => serve(HostOf(asked!), arrived),
+                arrived => serve((DirectNode)asked!.Installation, arrived),
                 response.SetResult
             );
         }
@@ -159,25 +158,24 @@ internal sealed class SimulatedBootstrap
     }
 
     /// <summary>Called when a machine has chosen the initial members and starts to bootstrap.</summary>
-    public void OnMembersChosen(BootstrapHost node)
+    public void OnMembersChosen(DirectNode node)
     {
         Rules.OnMembersChosen(node);
         _injector.Aim(node);
     }
 
     /// <summary>Called when a machine has made an identity durable.</summary>
-    public void Written(BootstrapHost node, NodeIdentity identity)
+    public void Written(DirectNode node, NodeIdentity identity)
     {
         Rules.Found(node, identity);
         _injector.Aim(node);
     }
 
     /// <summary>
-    /// Called when a machine has durably recorded that its cluster is bootstrapped. The machine starts as a member once
-    /// a majority of the initial members has recorded the bootstrap. A real server may start as a member slightly
-    /// earlier than a simulated machine.
+    /// Called when a machine has durably recorded that its cluster is bootstrapped. The machine's event loop runs once
+    /// a majority of the initial members has recorded the bootstrap, because the invariants know only one cluster.
     /// </summary>
-    public void Formed(BootstrapHost node, NodeIdentity identity)
+    public void Formed(DirectNode node, NodeIdentity identity)
     {
         if (IsBootstrapped)
         {
@@ -199,7 +197,7 @@ internal sealed class SimulatedBootstrap
     /// Called when a machine has stopped because its disk does not match a formed cluster. An operator restarts the
     /// machine with an empty disk.
     /// </summary>
-    public void Refused(BootstrapHost node)
+    public void Refused(DirectNode node)
     {
         _world.Coverage.Hit("initial member without its disk refused");
         if (node.OnDisk is not null)
@@ -210,7 +208,7 @@ internal sealed class SimulatedBootstrap
         node.RestartLater();
     }
 
-    private static string Describe(BootstrapHost node) =>
+    private static string Describe(DirectNode node) =>
         $"{node.Name}: {node.Detail}, on its disk {node.OnDisk?.State.ToString() ?? "nothing"} {node.OnDisk?.Cluster}";
 
     private void Begin(NodeIdentity identity)
@@ -223,7 +221,7 @@ internal sealed class SimulatedBootstrap
         _world.Found(identity.InitialMembers, identity.Cluster);
         foreach (Member member in identity.InitialMembers.Voters)
         {
-            BootstrapHost initialMember = _nodes.Single(node => node.Name == member.Name);
+            DirectNode initialMember = _nodes.Single(node => node.Name == member.Name);
             NodeIdentity? onDisk = initialMember.OnDisk;
             if (onDisk?.Cluster != identity.Cluster)
             {
@@ -238,7 +236,7 @@ internal sealed class SimulatedBootstrap
 
     // An initial member confirmed the bootstrap, and lost its disk before the other members had finished. The machine
     // must never return under the same member id.
-    private void Lose(BootstrapHost initialMember, NodeId member)
+    private void Lose(DirectNode initialMember, NodeId member)
     {
         _world.Coverage.Hit("initial member's disk lost before its cluster was formed");
         SimulatedMachine lost = initialMember.Machine;
@@ -248,17 +246,11 @@ internal sealed class SimulatedBootstrap
         initialMember.RestartLater();
     }
 
-    // A machine that an operator has added gets a host only to respond as a member.
-    private BootstrapHost HostOf(SimulatedMachine machine) =>
-        _nodes.Find(node => node.Machine == machine)
-        ?? _laterMembers.GetValueOrDefault(machine)
-        ?? (_laterMembers[machine] = new BootstrapHost(_world, _membership, machine, discovery: null));
-
     // Simulates an operator who follows the discovery documentation. If a bootstrap is stuck, the operator wipes every
     // disk that took part.
     private void Look()
     {
-        foreach (BootstrapHost node in _nodes.Where(node => !node.IsOver && !node.Joins))
+        foreach (DirectNode node in _nodes.Where(node => !node.IsOver && !node.Joins))
         {
             if (node.OnDisk is { } left && (IsBootstrapped ? left.Cluster != _world.Cluster : IsStuck(left)))
             {

@@ -11,14 +11,14 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Bootstrap;
 
-/// <summary>Replaces the sockets of one process that looks for its cluster.</summary>
+/// <summary>Replaces the short connections of a <see cref="DirectNode"/>.</summary>
 /// <param name="discovery">
-/// The run's DNS and peer ports; null for a machine that starts with <c>--join</c>, and so uses neither.
+/// The run's DNS and peer ports; null for a machine that starts without <c>--discover</c>.
 /// </param>
 internal sealed class SimulatedBootstrapNetwork(
     SimulatedWorld world,
     SimulatedBootstrap? discovery,
-    BootstrapHost host,
+    DirectNode host,
     RandomStream random
 ) : IBootstrapNetwork
 {
@@ -32,6 +32,11 @@ internal sealed class SimulatedBootstrapNetwork(
 
     public async Task<PeerProbeResult> ProbeAsync(PeerIdentity asker, string address, int timeoutMs)
     {
+        if (asker.Cluster != ClusterId.None)
+        {
+            return ProbeAsMember(asker, address);
+        }
+
         try
         {
             using Connection connection = new(discovery!, host, address);
@@ -49,7 +54,7 @@ internal sealed class SimulatedBootstrapNetwork(
     }
 
     public Task<ProbedNode?> IdentifyAsync(string url, int timeoutMs) =>
-        throw new NotSupportedException("No simulated member runs with --join.");
+        Task.FromResult(world.DrawRunning(random) is { } asked ? new ProbedNode(url, asked.Name, world.Cluster) : null);
 
     public Task<IBootstrapConnection> ConnectAsync(Member other, string address, int timeoutMs) =>
         Task.FromResult<IBootstrapConnection>(new Connection(discovery!, host, address));
@@ -67,12 +72,25 @@ internal sealed class SimulatedBootstrapNetwork(
         return host.AskToJoinAsync(asked ?? throw new HttpRequestException("the connection was refused"), json);
     }
 
+    /// <summary>A member's probe takes no time, so that a restart is a single event.</summary>
+    private PeerProbeResult ProbeAsMember(PeerIdentity asker, string address)
+    {
+        SimulatedMachine? asked = world.Machines.LastOrDefault(machine => machine.Address == address);
+        bool isSilent =
+            asked is null or { IsPaused: true }
+            || world.Network.IsCut(asker.Id, asked.Id)
+            || world.Network.IsCut(asked.Id, asker.Id);
+        return !isSilent && asked!.Process is { Acceptor: not null } process
+            ? new(ProbeResponse.Parse(process.Welcome(HandshakeRules.CreateProbe(asker), host.Machine.Address)), "")
+            : new(null, "nobody responds") { IsRefused = !isSilent };
+    }
+
     /// <summary>Both ends of a connection to a peer port. An empty response stands for a closed connection.</summary>
-    private sealed class Connection(SimulatedBootstrap discovery, BootstrapHost caller, string address)
+    private sealed class Connection(SimulatedBootstrap discovery, DirectNode caller, string address)
         : IBootstrapConnection
     {
         private readonly int _callerIncarnation = caller.Incarnation;
-        private (PeerAcceptor Acceptor, IBootstrapHandler? Handler) _accepted;
+        private (SimulatedProcess Process, IBootstrapHandler? Handler) _accepted;
         private bool _hasShakenHands;
         private bool _isClosed;
 
@@ -95,8 +113,19 @@ internal sealed class SimulatedBootstrapNetwork(
 
         public void Dispose() => _isClosed = true;
 
-        private byte[]? Welcome(BootstrapHost asked, byte[] message) =>
-            asked.Serve(acceptor =>
+        /// <returns>Null if no process responds.</returns>
+        private static byte[]? Serve(DirectNode asked, Func<SimulatedProcess, byte[]> respond)
+        {
+            if (asked.Machine is not { Process: { Acceptor: not null } process, IsPaused: false })
+            {
+                return null;
+            }
+
+            byte[] response = process.Call(() => respond(process));
+            return asked.Machine.Process == process ? response : null;
+        }
+
+        private byte[]? Welcome(DirectNode asked, byte[] message) => Serve(asked, process =>
             {
                 HandshakeRequest request = ProtobufMessages.TryParse<HandshakeRequest>(message)!;
                 if (request.Channel == HandshakeChannel.Probe && asked.IsSearching)
@@ -104,19 +133,16 @@ internal sealed class SimulatedBootstrapNetwork(
                     discovery.Rules.Asked(caller.Name, _callerIncarnation, asked);
                 }
 
-                _accepted = (acceptor, acceptor.Bootstrap);
-                return ProtobufMessages.Encode(
-                    acceptor.Welcome(request, transport: null, canBootstrap: _accepted.Handler is not null)
-                );
+                _accepted = (process, process.Acceptor!.Bootstrap);
+                return ProtobufMessages.Encode(process.Welcome(request, caller.Machine.Address));
             });
 
-        private byte[]? Respond(BootstrapHost asked, byte[] message) =>
-            asked.Serve(acceptor =>
+        private byte[]? Respond(DirectNode asked, byte[] message) => Serve(asked, process =>
             {
                 try
                 {
                     // A process that has restarted no longer knows the connection.
-                    return acceptor == _accepted.Acceptor && _accepted.Handler is { } handler
+                    return process == _accepted.Process && _accepted.Handler is { } handler
                         ? handler.Respond(caller.Name, message)
                         : [];
                 }

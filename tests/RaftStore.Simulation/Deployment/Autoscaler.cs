@@ -40,7 +40,7 @@ internal sealed class Autoscaler(DeployedCluster cluster)
     }
 
     /// <summary>
-    /// Replaces a node that has stopped because it was removed, for example after it was cut off for too long.
+    /// Replaces a node that has stopped because it was removed, and does not join again.
     /// </summary>
     public void OnEnded(SimulatedMachine machine)
     {
@@ -65,7 +65,7 @@ internal sealed class Autoscaler(DeployedCluster cluster)
         }
 
         _ordered++;
-        victim.Process!.Terminate(() => Replace(victim));
+        victim.Terminate(() => Replace(victim));
         World.Events.After(TerminationGraceUs, () =>
         {
             _ordered--;

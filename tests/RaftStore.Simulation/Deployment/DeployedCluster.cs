@@ -50,7 +50,7 @@ internal sealed class DeployedCluster
     /// <summary>The nodes that belong in the cluster.</summary>
     public IReadOnlyList<DeployedNode> Originals => _originals;
 
-    /// <summary>The originals, and the copies that exist now.</summary>
+    /// <summary>The originals, the read replicas, and the copies that exist now.</summary>
     public IReadOnlyList<DeployedNode> Nodes => _nodes;
 
     /// <summary>Starts the nodes. All disks are empty, except that the first may hold a restored backup.</summary>
@@ -101,6 +101,13 @@ internal sealed class DeployedCluster
         return node;
     }
 
+    public void AddReadReplica()
+    {
+        DeployedNode node = new(this, World.AddMachine(), isCopy: false) { Group = Originals, IsReadReplica = true };
+        _nodes.Add(node);
+        node.Launch();
+    }
+
     /// <param name="cutsPower">True if no peer sees the node's connections end.</param>
     public void Remove(DeployedNode node, bool cutsPower = false)
     {
@@ -136,13 +143,13 @@ internal sealed class DeployedCluster
         NodeAt(address) is not { } node || !Reaches(from, node) || node.Machine.IsPaused;
 
     /// <summary>The process that responds at an address now; null if there is none.</summary>
-    public NodeProcess? ResponderAt(DeployedNode from, string address) =>
-        IsSilent(from, address) ? null : NodeAt(address)!.Process;
+    public SimulatedProcess? ResponderAt(DeployedNode from, string address) =>
+        !IsSilent(from, address) && NodeAt(address)!.Process is { Acceptor: not null } process ? process : null;
 
     public void Deliver(NodeId from, NodeId to, PeerChannel channel, byte[] frame)
     {
         World.Trace.Note(Crc32C.Compute(frame));
-        _nodes.Find(node => node.Key == to)?.Process?.Transport?.Receive(from, channel, frame);
+        _nodes.Find(node => node.Key == to)?.Transport?.Receive(from, channel, frame);
     }
 
     // One address has several spellings.
@@ -163,16 +170,16 @@ internal sealed class DeployedCluster
             }
 
             ReplaceLater(node, refused);
-            if (Originals[_random.Below(Originals.Count)].Process is { Transport: not null } asked)
+            if (Originals[_random.Below(Originals.Count)] is { Transport: not null } asked)
             {
-                asked.Start(async () =>
+                asked.Process!.Start(async () =>
                 {
                     MemberChangeOutcome outcome = await asked.AddMemberAsync(
                         new AddMemberRequest(node.Name, node.Address, node.ClientAddress),
                         refused.Id
                     );
                     World.Trace.Print(
-                        $"an operator asks {asked.Node} to replace {node}: {outcome.Problem?.Detail ?? "done"}"
+                        $"an operator asks {asked} to replace {node}: {outcome.Problem?.Detail ?? "done"}"
                     );
                     if (outcome.Problem is null && node.Machine == refused)
                     {

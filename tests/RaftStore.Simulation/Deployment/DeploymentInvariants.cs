@@ -82,7 +82,7 @@ internal sealed class DeploymentInvariants(DeployedCluster cluster)
         // Clones, swapped addresses and new machines all belong to the one cluster.
         if (
             Exclusion is null
-            && node.Process?.ForeignNodes.Nodes.FirstOrDefault(other => !other.IsRelative) is { } foreign
+            && node.Process?.Node.ForeignNodes.Nodes.FirstOrDefault(other => !other.IsRelative) is { } foreign
         )
         {
             SimAssert.That(false, $"{node} takes {foreign.Name} at {foreign.Address} for a node of another cluster");
@@ -111,7 +111,7 @@ internal sealed class DeploymentInvariants(DeployedCluster cluster)
         }
     }
 
-    public void RefusedAsDuplicate(NodeProcess by, ulong process)
+    public void RefusedAsDuplicate(SimulatedProcess by, ulong process)
     {
         _duplicates.Add((by.Incarnation, process));
         cluster.World.Coverage.Hit("second process of a member refused");
@@ -122,10 +122,11 @@ internal sealed class DeploymentInvariants(DeployedCluster cluster)
     /// the copy was refused before.
     /// </summary>
     /// <param name="listed">The other's entry in the member list; null if it has none.</param>
-    public void Admitted(NodeProcess by, ulong process, Member? listed)
+    public void Admitted(SimulatedProcess by, ulong process, Member? listed)
     {
+        DeployedNode node = by.Machine.Deployed!;
         if (
-            by.Node.IsCopy
+            node.IsCopy
             || _isCopyWronglyAdmitted
             || cluster.Nodes.First(node => node.Process?.Incarnation == process) is not { IsCopy: true } copy
         )
@@ -138,10 +139,10 @@ internal sealed class DeploymentInvariants(DeployedCluster cluster)
             _duplicates.Contains((by.Incarnation, process))
             || (
                 listed is not null
-                && cluster.ResponderAt(by.Node, listed.PeerAddress) is { Node.IsCopy: false } original
-                && original.Id == listed.Id
+                && cluster.ResponderAt(node, listed.PeerAddress) is { Machine.Deployed.IsCopy: false } original
+                && original.Node.Id == listed.Id
             );
-        Exclusion ??= _isCopyWronglyAdmitted ? null : $"{by.Node} takes {copy} for a member that has moved";
+        Exclusion ??= _isCopyWronglyAdmitted ? null : $"{node} takes {copy} for a member that has moved";
     }
 
     /// <summary>

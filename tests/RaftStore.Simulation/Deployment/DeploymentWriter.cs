@@ -16,7 +16,10 @@ internal sealed class DeploymentWriter(DeployedCluster cluster)
 
     public void Write()
     {
-        if (cluster.Nodes[_random.Below(cluster.Nodes.Count)].Process is { Replica: { } replica } process)
+        if (
+            cluster.Nodes[_random.Below(cluster.Nodes.Count)] is
+            { Machine.Replica: { } replica, Process: { } process } node
+        )
         {
             byte[] key = Encoding.ASCII.GetBytes($"key-{++_writes}");
             int earlierCount = cluster.Rules.AcknowledgedCount;
@@ -26,9 +29,9 @@ internal sealed class DeploymentWriter(DeployedCluster cluster)
                     PutCommand.Encode(key, key),
                     process.Clock.NowMs + TimeoutMs
                 );
-                if (outcome.Certainty == WriteCertainty.Applied && !process.Node.IsCopy)
+                if (outcome.Certainty == WriteCertainty.Applied && !node.IsCopy)
                 {
-                    cluster.Rules.Acknowledged(process.Node, key, earlierCount);
+                    cluster.Rules.Acknowledged(node, key, earlierCount);
                 }
             });
         }

@@ -1,7 +1,7 @@
 using RaftStore.Cluster.Transport;
 using RaftStore.Node.Handshakes;
 using RaftStore.Node.Messages;
-using RaftStore.Simulation.Time;
+using RaftStore.Simulation.Machines;
 
 namespace RaftStore.Simulation.Deployment;
 
@@ -9,46 +9,48 @@ namespace RaftStore.Simulation.Deployment;
 /// Replaces the sockets and threads of <see cref="PeerTransport"/>. It dials addresses, and production code decides who
 /// is accepted. A handshake takes no time, and one connection carries all three channels.
 /// </summary>
-internal sealed class SimulatedPeerTransport : IPeerTransport, IMemberTransport
+internal sealed class SimulatedPeerTransport : ISimulatedTransport
 {
     private const int TickMs = 50;
 
     private readonly DeployedCluster _cluster;
-    private readonly NodeProcess _process;
-    private readonly PeerDirectory _peers;
-    private readonly RandomStream _random;
-    private readonly DuplicateGuard _duplicates;
+    private readonly SimulatedProcess _process;
     private readonly SortedDictionary<NodeId, Link> _links = [];
+    private Action<Removal>? _onRemoved;
 
     public SimulatedPeerTransport(
         DeployedCluster cluster,
-        NodeProcess process,
+        SimulatedProcess process,
         PeerIdentity self,
-        PeerDirectory peers,
-        RandomStream random
+        PeerDirectory peers
     )
     {
-        (_cluster, _process, Self, _peers, _random) = (cluster, process, self, peers, random);
-        _duplicates = new DuplicateGuard(
+        (_cluster, _process, Self, Peers) = (cluster, process, self, peers);
+        Duplicates = new DuplicateGuard(
             FindProcess,
             peer => Disconnect(_links[peer], isSilent: false),
-            process.Time,
-            process
+            process.Node.Time,
+            process.Log
         );
     }
 
     public PeerIdentity Self { get; }
 
-    public Configuration Members => _process.StartedReplica.Status.AppliedConfiguration;
+    public PeerDirectory Peers { get; }
 
-    public Func<bool> HasLeader => () => !_process.StartedReplica.Status.Leader.IsNone;
+    public DuplicateGuard Duplicates { get; }
 
-    private DeployedNode Node => _process.Node;
+    public Configuration Members => _process.Node.StartedReplica.Status.AppliedConfiguration;
+
+    public Func<bool> HasLeader => () => !_process.Node.StartedReplica.Status.Leader.IsNone;
+
+    private DeployedNode Node => _process.Machine.Deployed!;
 
     /// <summary>Opens connections, keeps them alive, and notices their end, for as long as the process runs.</summary>
-    public async Task RunAsync()
+    public async Task RunAsync(Action<Removal> onRemoved)
     {
-        Follow(_process.StartedReplica.Status.Configuration);
+        _onRemoved = onRemoved;
+        Follow(_process.Node.StartedReplica.Status.Configuration);
         while (true)
         {
             foreach (Link link in _links.Values)
@@ -56,7 +58,7 @@ internal sealed class SimulatedPeerTransport : IPeerTransport, IMemberTransport
                 Maintain(link);
             }
 
-            await _process.DelayAsync(TickMs);
+            await _process.Node.DelayAsync(TickMs);
         }
     }
 
@@ -80,6 +82,8 @@ internal sealed class SimulatedPeerTransport : IPeerTransport, IMemberTransport
 
     public bool HasConnectionFrom(NodeId peer) => _links.GetValueOrDefault(peer)?.Incoming is not null;
 
+    public string? NameOf(NodeId peer) => _links.GetValueOrDefault(peer)?.Peer.Name;
+
     /// <summary>Passes on a frame from a machine, if its connection is still open here.</summary>
     public void Receive(NodeId machine, PeerChannel channel, byte[] frame)
     {
@@ -101,7 +105,7 @@ internal sealed class SimulatedPeerTransport : IPeerTransport, IMemberTransport
                     link.Incoming is not null ? PeerContact.Incoming
                     : link.Outgoing is not null ? PeerContact.Outgoing
                     : PeerContact.None;
-                _duplicates.Admit(link.Peer, process, remote, contact);
+                Duplicates.Admit(link.Peer, process, remote, contact);
             }
         }
         catch (HandshakeException refusal) when (refusal.Refusal == HandshakeRefusal.Duplicate)
@@ -113,8 +117,6 @@ internal sealed class SimulatedPeerTransport : IPeerTransport, IMemberTransport
         _cluster.Rules.Admitted(_process, process.Incarnation, link?.Peer);
     }
 
-    /// <summary>Closes all connections.</summary>
-    /// <param name="isSilent">True if no peer sees them end.</param>
     public void Close(bool isSilent)
     {
         foreach (Link link in _links.Values)
@@ -136,7 +138,7 @@ internal sealed class SimulatedPeerTransport : IPeerTransport, IMemberTransport
             _links[peer.Id] = new Link(
                 peer,
                 new Backoff(_process.Limits.RedialMinMs, _process.Limits.RedialMaxMs, () =>
-                    _random.Below(1000) / 1000.0
+                    _process.Random.Below(1000) / 1000.0
                 )
             )
         );
@@ -158,7 +160,7 @@ internal sealed class SimulatedPeerTransport : IPeerTransport, IMemberTransport
             outgoing.Close(isSilent: false);
             link.Outgoing = null;
             Array.ForEach(Enum.GetValues<PeerChannel>(), channel =>
-                _process.StartedReplica.PeerLost(link.Peer.Id, channel)
+                _process.Node.StartedReplica.PeerLost(link.Peer.Id, channel)
             );
         }
 
@@ -169,7 +171,7 @@ internal sealed class SimulatedPeerTransport : IPeerTransport, IMemberTransport
 
         if (link.Outgoing is null && _cluster.World.Events.NowMs >= link.NextDialMs)
         {
-            IReadOnlyList<string> addresses = _peers.AddressesOf(link.Peer);
+            IReadOnlyList<string> addresses = Peers.AddressesOf(link.Peer);
             string address = addresses[link.Failures % addresses.Count];
             if (!TryDial(link, address))
             {
@@ -194,8 +196,11 @@ internal sealed class SimulatedPeerTransport : IPeerTransport, IMemberTransport
             return false;
         }
 
-        Connection connection = new(Node, asked.Node) { AliveMs = _cluster.World.Events.NowMs };
-        asked.Transport!.Serve(connection, new Member(Self.Id, Self.Name, Self.PeerAddress, Self.ClientAddress));
+        Connection connection = new(Node, asked.Machine.Deployed!) { AliveMs = _cluster.World.Events.NowMs };
+        connection.To.Transport!.Serve(
+            connection,
+            new Member(Self.Id, Self.Name, Self.PeerAddress, Self.ClientAddress)
+        );
         try
         {
             Admit(link.Peer.Id, new PeerProcess(response.Incarnation, address), address);
@@ -206,15 +211,15 @@ internal sealed class SimulatedPeerTransport : IPeerTransport, IMemberTransport
             return false;
         }
 
-        if (_peers.NoteResponse(link.Peer.Id, response))
+        if (Peers.NoteResponse(link.Peer.Id, response))
         {
-            _process.StartedReplica.PeerDown(link.Peer.Id);
+            _process.Node.StartedReplica.PeerDown(link.Peer.Id);
         }
 
         link.Outgoing = connection;
         link.Backoff.Reset();
         Array.ForEach(Enum.GetValues<PeerChannel>(), channel =>
-            _process.StartedReplica.PeerConnected(link.Peer.Id, channel)
+            _process.Node.StartedReplica.PeerConnected(link.Peer.Id, channel)
         );
         return true;
     }
@@ -225,7 +230,7 @@ internal sealed class SimulatedPeerTransport : IPeerTransport, IMemberTransport
         link.Incoming?.Close(isSilent: false);
         link.Incoming = connection;
         link.NextDialMs = 0;
-        _peers.NoteCaller(caller);
+        Peers.NoteCaller(caller);
     }
 
     private PeerProcess? FindProcess(Member member, string address) =>
@@ -235,7 +240,7 @@ internal sealed class SimulatedPeerTransport : IPeerTransport, IMemberTransport
             : null;
 
     /// <returns>Null if nobody responds, or another node does, or the request is refused.</returns>
-    private (NodeProcess Asked, HandshakeResponse Response)? Ask(HandshakeRequest request, string address)
+    private (SimulatedProcess Asked, HandshakeResponse Response)? Ask(HandshakeRequest request, string address)
     {
         if (_cluster.ResponderAt(Node, address) is not { } asked)
         {
@@ -244,7 +249,7 @@ internal sealed class SimulatedPeerTransport : IPeerTransport, IMemberTransport
 
         try
         {
-            HandshakeResponse response = asked.Welcome(request, Node);
+            HandshakeResponse response = asked.Welcome(request, Node.Address);
             HandshakeRules.CheckResponse(response, request);
             return (asked, response);
         }
@@ -252,7 +257,12 @@ internal sealed class SimulatedPeerTransport : IPeerTransport, IMemberTransport
         {
             if (refusal.Refusal == HandshakeRefusal.Duplicate)
             {
-                Node.Machine.Schedule(1, () => _process.Fail(refusal));
+                Node.Machine.Schedule(1, () => Node.Refuse(refusal));
+            }
+            else if (refusal.Refusal is HandshakeRefusal.Removed or HandshakeRefusal.Evicted)
+            {
+                Removal removal = new(refusal.Message, IsEviction: refusal.Refusal == HandshakeRefusal.Evicted);
+                Node.Machine.Schedule(1, () => _process.Call(() => _onRemoved?.Invoke(removal)));
             }
 
             return null;

@@ -45,7 +45,7 @@ internal sealed class BootstrapFaults(
     /// <summary>
     /// Called when a machine has advanced in its bootstrap, so that faults can target short-lived states.
     /// </summary>
-    public void Aim(BootstrapHost node)
+    public void Aim(DirectNode node)
     {
         if (bootstrap.IsHealed)
         {
@@ -59,7 +59,7 @@ internal sealed class BootstrapFaults(
 
         if (faults.WipeEveryMs > 0 && _random.OneIn(3))
         {
-            BootstrapHost victim = Any();
+            DirectNode victim = Any();
             world.Events.After(_random.Between(1, MaxSoonUs), () => Wipe(victim));
         }
 
@@ -77,7 +77,7 @@ internal sealed class BootstrapFaults(
             }
         });
 
-    private void Cut(BootstrapHost victim)
+    private void Cut(DirectNode victim)
     {
         NodeId one = IdOf(victim);
         NodeId other = IdOf(Any());
@@ -98,7 +98,7 @@ internal sealed class BootstrapFaults(
 
     private void Crash()
     {
-        BootstrapHost victim = Any();
+        DirectNode victim = Any();
         if (!victim.IsUp || victim.Joins)
         {
             return;
@@ -107,7 +107,7 @@ internal sealed class BootstrapFaults(
         switch (_random.Below(4))
         {
             case 0:
-                victim.Kill("killed");
+                victim.Machine.Kill("killed");
                 victim.RestartLater();
                 break;
             case 1:
@@ -121,7 +121,7 @@ internal sealed class BootstrapFaults(
         }
     }
 
-    private void Wipe(BootstrapHost victim)
+    private void Wipe(DirectNode victim)
     {
         if (
             bootstrap.IsHealed
@@ -152,10 +152,10 @@ internal sealed class BootstrapFaults(
         victim.RestartLater();
     }
 
-    private BootstrapHost Any() => bootstrap.Nodes[_random.Below(bootstrap.Nodes.Count)];
+    private DirectNode Any() => bootstrap.Nodes[_random.Below(bootstrap.Nodes.Count)];
 
-    private static NodeId IdOf(BootstrapHost node) => new((uint)node.Machine.Number);
+    private static NodeId IdOf(DirectNode node) => new((uint)node.Machine.Number);
 
-    private NodeId IdIn(BootstrapHost node) =>
+    private NodeId IdIn(DirectNode node) =>
         world.InitialMembers.Voters.FirstOrDefault(member => member.Name == node.Name)?.Id ?? NodeId.None;
 }

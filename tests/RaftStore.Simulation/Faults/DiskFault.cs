@@ -23,42 +23,25 @@ internal sealed class DiskFault(SimulatedWorld world, MembershipWorkload members
     // how far the log is durable. Startup then cannot tell damage at the end of the log from an interrupted write.
     private readonly Dictionary<int, (long Committed, long Term, long SectorsLost)> _known = [];
 
-    /// <summary>Starts the process on a machine.</summary>
-    /// <returns>False if a disk fault prevented the start.</returns>
-    public bool Start(SimulatedMachine machine, Action boot)
+    /// <summary>Ends a member's process after a fatal error of its host.</summary>
+    /// <returns>False if no fault of the disk explains the error.</returns>
+    public bool OnFailed(SimulatedMachine machine, Exception failure)
     {
-        try
+        switch (failure)
         {
-            boot();
-            CheckKnown(machine);
-            return true;
+            case SimulatedPowerCutException:
+                machine.PowerCut();
+                return true;
+            case StorageIoException:
+                machine.Kill($"exit code 4: {failure.Message}");
+                return true;
+            case DataDirectoryException when machine.IsDamaged:
+                Replace(machine, failure);
+                world.Coverage.Hit("damaged disk refused, node replaced");
+                return true;
+            default:
+                return false;
         }
-        catch (Exception exception) when (machine.Deployed?.Expects(exception) == true)
-        {
-            machine.Deployed.Exit(exception);
-        }
-        catch (SimulatedPowerCutException)
-        {
-            machine.PowerCut();
-        }
-        catch (StorageIoException exception)
-        {
-            machine.Kill($"could not start: {exception.Message}");
-        }
-        catch (DataDirectoryException exception) when (machine.IsDamaged)
-        {
-            Replace(machine, exception);
-            world.Coverage.Hit("damaged disk refused, node replaced");
-        }
-        catch (DataDirectoryException exception)
-        {
-            throw new SimulationFailureException(
-                $"machine {machine.Id} finds its data damaged, although nothing damaged it: {exception.Message}",
-                exception
-            );
-        }
-
-        return false;
     }
 
     /// <summary>Runs a step of a process that uses its disk.</summary>
@@ -232,7 +215,8 @@ internal sealed class DiskFault(SimulatedWorld world, MembershipWorkload members
         }
     }
 
-    private void CheckKnown(SimulatedMachine machine)
+    /// <summary>Checks a process that has just started against what its disk held when it was damaged.</summary>
+    public void CheckKnown(SimulatedMachine machine)
     {
         if (
             _known.TryGetValue(machine.Number, out (long Committed, long Term, long SectorsLost) known)

@@ -60,7 +60,7 @@ internal sealed class HttpExchange(
     private readonly Direction _toNode = new();
     private readonly Direction _toClient = new();
     private readonly Queue<Func<Task>> _arrived = [];
-    private SimulatedHost? _host;
+    private SimulatedServices? _host;
     private HttpResponseMessage? _response;
     private bool _hasEnded;
 
@@ -93,7 +93,7 @@ internal sealed class HttpExchange(
         MemoryStream content = new();
         await (request.Content?.CopyToAsync(content, CancellationToken.None) ?? Task.CompletedTask);
         bool isReset = client.AreRequestsReset && !IsProbe(request);
-        if ((_host = isReset ? null : _node.Host) is { } host)
+        if ((_host = isReset ? null : _node.Services) is { } host)
         {
             CancellationTokenRegistration dying = host.Ended.Register(() => ToClient(Reset));
             HttpRequestFeature head = ReadHead(content);
@@ -149,23 +149,14 @@ internal sealed class HttpExchange(
         return head;
     }
 
-    private async Task ServeAsync(SimulatedHost host, HttpRequestFeature head)
+    private async Task ServeAsync(SimulatedServices host, HttpRequestFeature head)
     {
         ServerResponse response = new(Send, abort: () => ToClient(Reset))
         {
             CanHaveBody = head.Headers.ContentLength > 0,
             RequestAborted = _aborted.Token,
         };
-        FeatureCollection features = new();
-        features.Set<IHttpRequestFeature>(head);
-        features.Set<IHttpConnectionFeature>(
-            new HttpConnectionFeature { RemoteIpAddress = new IPAddress([10, 0, 1, (byte)client.Number]) }
-        );
-        features.Set<IHttpResponseFeature>(response);
-        features.Set<IHttpResponseBodyFeature>(response);
-        features.Set<IHttpRequestLifetimeFeature>(response);
-        features.Set<IHttpRequestBodyDetectionFeature>(response);
-        features.Set<IHttpResponseTrailersFeature>(response);
+        FeatureCollection features = response.CreateFeatures(head, new IPAddress([10, 0, 1, (byte)client.Number]));
         if (_messages is not null)
         {
             features.Set<IRequestBodyPipeFeature>(new RequestBody(_messages.Reader));
@@ -266,7 +257,7 @@ internal sealed class HttpExchange(
     }
 
     // A process starts its work in random order, so each start takes the oldest packet.
-    private void Arrive(SimulatedHost host, Func<Task> work)
+    private void Arrive(SimulatedServices host, Func<Task> work)
     {
         _arrived.Enqueue(work);
         host.Start(() => _arrived.Dequeue()());

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.IO.Pipelines;
+using System.Net;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 
@@ -31,6 +32,20 @@ internal sealed class ServerResponse(Action<ServerResponse, byte[]> send, Action
     public PipeWriter Writer => field ??= new BodyWriter(this);
 
     public Stream Stream => Writer.AsStream();
+
+    /// <summary>The features of a request that gets this response.</summary>
+    public FeatureCollection CreateFeatures(HttpRequestFeature head, IPAddress client)
+    {
+        FeatureCollection features = new();
+        features.Set<IHttpRequestFeature>(head);
+        features.Set<IHttpConnectionFeature>(new HttpConnectionFeature { RemoteIpAddress = client });
+        features.Set<IHttpResponseFeature>(this);
+        features.Set<IHttpResponseBodyFeature>(this);
+        features.Set<IHttpRequestLifetimeFeature>(this);
+        features.Set<IHttpRequestBodyDetectionFeature>(this);
+        features.Set<IHttpResponseTrailersFeature>(this);
+        return features;
+    }
 
     public override void OnCompleted(Func<object, Task> callback, object state) =>
         _completed.Push(() => callback(state));

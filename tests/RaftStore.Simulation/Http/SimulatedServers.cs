@@ -1,11 +1,12 @@
 using System.Diagnostics.Metrics;
+using System.Net;
 using System.Runtime.CompilerServices;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
-using RaftStore.Cluster.Hosting;
 using RaftStore.Contracts;
 using RaftStore.Server.Api;
 using RaftStore.Server.Api.Etcd;
@@ -16,11 +17,9 @@ using RaftStore.Server.Telemetry;
 using RaftStore.Services.Accounts;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Backup;
-using RaftStore.Services.Health;
 using RaftStore.Services.Inspection;
 using RaftStore.Services.Issuers;
 using RaftStore.Services.Members;
-using RaftStore.Services.Status;
 using RaftStore.Simulation.Applications;
 using RaftStore.Simulation.Machines;
 
@@ -33,7 +32,7 @@ namespace RaftStore.Simulation.Http;
 /// </summary>
 internal sealed class SimulatedServers(SimulatedWorld world)
 {
-    private readonly ConditionalWeakTable<SimulatedHost, RequestDelegate> _pipelines = [];
+    private readonly ConditionalWeakTable<SimulatedServices, RequestDelegate> _pipelines = [];
 
     /// <summary>
     /// The client address of the machine with a name such as n1. A machine that lost its disk returns at the same
@@ -49,16 +48,40 @@ internal sealed class SimulatedServers(SimulatedWorld world)
     }
 
     /// <summary>Serves a request. Call this method inside the host's process.</summary>
-    public Task ServeAsync(SimulatedHost host, HttpContext context) => _pipelines.GetValue(host, Build)(context);
+    public Task ServeAsync(SimulatedServices host, HttpContext context) => _pipelines.GetValue(host, Build)(context);
 
-    private ServiceProvider CreateServices(SimulatedHost host, List<EndpointDataSource> sources)
+    /// <summary>Serves a request that has just arrived. Call this method inside the host's process.</summary>
+    /// <param name="request">The method and the target, such as <c>GET /livez</c>.</param>
+    public async Task<(int Status, string Body)> AskAsync(SimulatedServices host, string request, string content = "")
+    {
+        string[] parts = request.Split(' ', '?');
+        HttpRequestFeature head = new()
+        {
+            Method = parts[0],
+            Protocol = HttpProtocol.Http11,
+            Path = parts[1],
+            RawTarget = request.Split(' ')[1],
+            QueryString = parts.Length > 2 ? $"?{parts[2]}" : "",
+            Body = new MemoryStream(Encoding.UTF8.GetBytes(content)),
+            Headers = { ContentLength = content.Length, ContentType = "application/json" },
+        };
+        StringBuilder body = new();
+        ServerResponse response = new((_, bytes) => body.Append(Encoding.UTF8.GetString(bytes)), abort: () => { })
+        {
+            CanHaveBody = content.Length > 0,
+        };
+        await ServeAsync(host, new DefaultHttpContext(response.CreateFeatures(head, IPAddress.Loopback)));
+        await response.CompleteAsync();
+        return (response.StatusCode, body.ToString());
+    }
+
+    private ServiceProvider CreateServices(SimulatedServices host, List<EndpointDataSource> sources)
     {
         IServiceCollection services = new ServiceCollection()
-            .AddSingleton(host.Settings with { Name = host.Machine.Name })
-            .AddSingleton<ReplicaHost>(host)
-            .AddSingleton<MemberHost>(host)
-            .AddSingleton(host.Time)
-            .AddSingleton(host.Budget)
+            .AddSingleton(host.Settings)
+            .AddSingleton(host.Node)
+            .AddSingleton(host.Node.Time)
+            .AddSingleton(host.Node.Budget)
             .AddSingleton(host.Permissions)
             .AddSingleton(host.Passwords)
             .AddSingleton(host.Authenticator)
@@ -76,8 +99,7 @@ internal sealed class SimulatedServers(SimulatedWorld world)
             .AddSingleton(host.Jwts)
             .AddSingleton<AccessService>()
             .AddSingleton<SignOnService>()
-            .AddSingleton<NodeService>()
-            .AddSingleton<HealthService>()
+            .AddSingleton(host.Health)
             .AddSingleton<MemberService>()
             .AddSingleton<BackupService>()
             .AddSingleton<KeyTreeService>()
@@ -93,7 +115,7 @@ internal sealed class SimulatedServers(SimulatedWorld world)
 
     // ASP.NET Core's routing compiles its tables on the thread pool. Without it, ExactRoutingMiddleware finds the
     // endpoint itself.
-    private RequestDelegate Build(SimulatedHost host)
+    private RequestDelegate Build(SimulatedServices host)
     {
         List<EndpointDataSource> sources = [];
         ServiceProvider services = CreateServices(host, sources);
@@ -116,7 +138,7 @@ internal sealed class SimulatedServers(SimulatedWorld world)
         return pipeline;
     }
 
-    private static void MapCluster(Routes routes, SimulatedHost host, CommonHeaders common)
+    private static void MapCluster(Routes routes, SimulatedServices host, CommonHeaders common)
     {
         RouteGroupBuilder group = routes.MapApiGroup("Cluster", "cluster", RequiredPermission.Authenticated);
         foreach (string path in new[] { "/v1/cluster", "/v1/status" })
@@ -125,11 +147,11 @@ internal sealed class SimulatedServers(SimulatedWorld world)
         }
 
         ClusterStatus Describe() =>
-            new(common.ClusterText, common.LeaderName, host.StartedReplica.Status.Term)
+            new(common.ClusterText, common.LeaderName, host.Node.StartedReplica.Status.Term)
             {
                 Members =
                 [
-                    .. host.Members!.Voters.Select(voter => new ClusterMember(
+                    .. host.Node.Members!.Voters.Select(voter => new ClusterMember(
                         $"{voter.Id}",
                         voter.Name,
                         "voter",

@@ -38,7 +38,7 @@ internal static class ResourceLimitInvariants
         CheckLoop(
             machine.Id,
             replica.EventLoopStats,
-            machine.Host?.Budget.Shares.Unapplied ?? (MaxLogBytes + windowBytes)
+            machine.Services?.Node.Budget.Shares.Unapplied ?? (MaxLogBytes + windowBytes)
         );
         Check(machine.Id, "waiting snapshot chunks", replica.SnapshotWorker.WaitingChunks, SnapshotWorker.MaxChunks);
         foreach (Progress follower in replica.Core.Followers)

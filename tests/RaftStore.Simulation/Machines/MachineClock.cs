@@ -24,7 +24,7 @@ internal sealed class MachineClock(SimulatedMachine machine) : VirtualTimeProvid
         machine.Schedule(machine.ToWorldUs(delayUs), () =>
         {
             action();
-            if (machine.Replica!.WaitForInput(timeoutMs: 0))
+            if (machine.Replica?.WaitForInput(timeoutMs: 0) == true)
             {
                 machine.ScheduleLoopSoon();
             }

@@ -7,11 +7,11 @@ using RaftStore.Simulation.Tracing;
 namespace RaftStore.Simulation.Machines;
 
 /// <summary>
-/// A machine with a disk, a clock and a process. The process runs the product's own event loop and all layers below it.
+/// A machine with a disk, a clock and a process. The process runs the product's own host and all layers below it.
 /// Simulation events decide when the event loop runs, when the log writer accesses the disk, and whether the write
 /// succeeds.
 /// </summary>
-internal sealed class SimulatedMachine : IPeerTransport
+internal sealed class SimulatedMachine
 {
     public const string DataPath = "/data";
 
@@ -30,11 +30,8 @@ internal sealed class SimulatedMachine : IPeerTransport
     private readonly RandomStream _random;
     private readonly RandomStream _loopTimes;
     private readonly MachineWorkers _workers;
-    private readonly MemberRemovalHandler _removal;
     private readonly int _clockPercent;
     private readonly Action _runLoop;
-    private DataDirectory? _directory;
-    private WriteAheadLog? _wal;
     private bool _isLoopScheduled;
     private long _wakeMs;
 
@@ -55,7 +52,7 @@ internal sealed class SimulatedMachine : IPeerTransport
         _loopTimes = new RandomStream(world.Seed, $"pump times {number}");
         _workers = new MachineWorkers(world, this);
         Disk = new SimulatedDisk(new RandomStream(world.Seed, $"disk {number}"));
-        _removal = new MemberRemovalHandler(world, this);
+        Installation = new DirectNode(world, this);
         ApplyDelay = new ApplyDelay(world, this);
 
         // Create the delegate once, because it is scheduled repeatedly.
@@ -76,8 +73,10 @@ internal sealed class SimulatedMachine : IPeerTransport
     /// <summary>The machine's member id; none until the machine joins.</summary>
     public NodeId Id { get; private set; }
 
-    /// <summary>The program around the replica, if the machine finds its peers by address; otherwise null.</summary>
-    public DeployedNode? Deployed { get; set; }
+    public IInstallation Installation { get; set; }
+
+    /// <summary>The installation, if the machine finds its peers by address; otherwise null.</summary>
+    public DeployedNode? Deployed => Installation as DeployedNode;
 
     /// <summary>
     /// The machine's key in the network. Where machines are cloned, a member id would not tell them apart.
@@ -120,14 +119,17 @@ internal sealed class SimulatedMachine : IPeerTransport
     /// <summary>How long the machine's event loop is busy applying entries.</summary>
     public ApplyDelay ApplyDelay { get; }
 
-    /// <summary>The process, or null while the machine is down.</summary>
+    /// <summary>The process, or null. It may still be starting, or looking for its cluster.</summary>
+    public SimulatedProcess? Process { get; private set; }
+
+    /// <summary>The process's replica, once its event loop runs; null while the machine is down.</summary>
     public Replica? Replica { get; private set; }
 
     /// <summary>The process's fair queuing; null while the machine is down, and in runs without fair queuing.</summary>
     public SimulatedAdmission? Admission { get; private set; }
 
     /// <summary>The process's services; null while the machine is down, and in runs without services.</summary>
-    public SimulatedHost? Host { get; private set; }
+    public SimulatedServices? Services => IsUp ? Process!.Services : null;
 
     /// <summary>The leader priority for the next start; null to let the seed decide.</summary>
     public int? LeaderPriority { get; set; }
@@ -141,10 +143,19 @@ internal sealed class SimulatedMachine : IPeerTransport
     public bool IsUp => Replica is not null;
 
     /// <summary>The machine's snapshot directory; valid only while the machine is running.</summary>
-    public string SnapshotPath => _directory!.SnapshotPath;
+    public string SnapshotPath => Directory.SnapshotPath;
 
     /// <summary>The open data directory; valid only while the machine is running.</summary>
-    public DataDirectory Directory => _directory!;
+    public DataDirectory Directory => Process!.Node.DataDirectory;
+
+    /// <summary>The options of the machine's log.</summary>
+    public WalOptions LogOptions =>
+        new()
+        {
+            SegmentBytes = Scale * Wal.SegmentBytes,
+            MaxRecycledSegments = Wal.MaxRecycledSegments,
+            MaxRetainedBytes = _world.Profile.KeptLogBytes,
+        };
 
     public bool IsPaused { get; private set; }
 
@@ -168,6 +179,9 @@ internal sealed class SimulatedMachine : IPeerTransport
 
     /// <summary>The machine's time of day, which may step.</summary>
     public DateTimeOffset TimeOfDay => _world.TimeOfDay.AddMilliseconds(TimeOfDayOffsetMs);
+
+    // The log must hold the largest batch, and hostile clients write much more at once.
+    private int Scale => _world.Profile.Services is null ? 1 : 8;
 
     /// <summary>How long it takes until this machine's clock has advanced by some microseconds.</summary>
     public long ToWorldUs(long durationUs) => ((durationUs * 100) + _clockPercent - 1) / _clockPercent;
@@ -202,44 +216,69 @@ internal sealed class SimulatedMachine : IPeerTransport
             return;
         }
 
-        if (Deployed is null)
+        if (Process is null)
         {
-            StartReplica();
+            Launch();
         }
-        else
+        else if (Process.Transport is not null)
         {
-            Deployed.Launch();
+            StartLoop(Process);
         }
     }
 
     public void StartAfter(long delayUs) => _world.Events.After(delayUs, Start);
 
-    /// <summary>Reads the disk, and starts the event loop. A fault of the disk may prevent that.</summary>
-    public void StartReplica()
+    /// <summary>Starts a process, whether the machine belongs to a cluster or not.</summary>
+    public void Launch()
     {
         Incarnation++;
-        if (_world.Disks.Start(this, Boot))
+        Process = new SimulatedProcess(_world, this);
+        Process.Run();
+    }
+
+    /// <summary>Scales the host's options down, so that a short run reaches every limit.</summary>
+    public NodeOptions Adapt(NodeOptions options)
+    {
+        RaftOptions raft = new()
         {
-            _world.Trace.Print(
-                $"{Id} starts: term {Replica!.Status.Term}, log up to {Replica.Status.DurableIndex}, applied {Replica.Status.AppliedIndex}"
-            );
-            _world.OnStarted(this);
-            _world.Coverage.Hit("clock ran fast or slow", _clockPercent == 100 ? 0 : 1);
-            _world.Network.Restarted(LinkId);
-            ScheduleLoop(0);
-            ScheduleTick(Incarnation);
-        }
+            Id = options.Raft.Id,
+            Seed = options.Raft.Seed,
+            ShortensFirstElection = options.Raft.ShortensFirstElection,
+            CatchUpBytes = _world.Profile.CatchUpBytes,
+            LogFetchBytes = 4 << 10,
+            ReadReplicaTimeoutMs = Deployed is null ? 3_000 : options.Raft.ReadReplicaTimeoutMs,
+            DeadMemberTimeoutMs = _world.Deployment?.DeadMemberTimeoutMs,
+        };
+        NodeOptions limits = _world.Profile.Services is null
+            ? new()
+            {
+                Cluster = options.Cluster,
+                Raft = raft,
+                MemoryQuotaBytes = MemoryQuotaBytes,
+            }
+            : options;
+        return options with
+        {
+            Raft = raft,
+            SnapshotLogBytes = SnapshotLogBytes,
+            Placement = new Placement(Zone, LeaderPriority ?? DrawPriority()),
+            SnapshotChunkBytes = 4 << 10,
+            LogReserveBytes = Scale * (32 << 10),
+            MemoryQuotaBytes = limits.MemoryQuotaBytes,
+            MaxStoreBytes = limits.MaxStoreBytes,
+            MaxInputBytes = limits.MaxInputBytes,
+            TimeOfDayOffsetMs = limits.TimeOfDayOffsetMs,
+        };
     }
 
     /// <summary>Cuts the power: unsynced data may be lost.</summary>
     public void PowerCut()
     {
         long lostBefore = Disk.SectorsLost;
-        Deployed?.EndProcess(isSilent: true);
-        End();
+        End(isSilent: true);
         Disk.PowerCut();
         _world.Coverage.Hit("machine lost power");
-        _world.Trace.Print($"{Id} loses power ({Disk.SectorsLost - lostBefore} unsynced sectors lost)");
+        _world.Trace.Print($"{this} loses power ({Disk.SectorsLost - lostBefore} unsynced sectors lost)");
     }
 
     /// <summary>Ends the process; the machine keeps running, and nothing it wrote is lost.</summary>
@@ -247,8 +286,12 @@ internal sealed class SimulatedMachine : IPeerTransport
     {
         End();
         Disk.ProcessKilled();
-        _world.Evidence.ProcessEnded(this);
-        _world.Trace.Print($"{Id} stops: {why}");
+        if (!Id.IsNone)
+        {
+            _world.Evidence.ProcessEnded(this);
+        }
+
+        _world.Trace.Print($"{this} stops: {why}");
     }
 
     /// <summary>Destroys the disk with everything on it, and ends the process.</summary>
@@ -264,7 +307,7 @@ internal sealed class SimulatedMachine : IPeerTransport
     public void PowerOffForGood()
     {
         IsOffForGood = true;
-        if (IsUp)
+        if (Process is not null)
         {
             PowerCut();
         }
@@ -276,6 +319,7 @@ internal sealed class SimulatedMachine : IPeerTransport
     public void Leave()
     {
         HasLeft = true;
+        IsWiped = Directory.Identity is null;
         _world.Coverage.Hit("removed node stopped");
         Kill("exit code 0: removed");
     }
@@ -283,7 +327,7 @@ internal sealed class SimulatedMachine : IPeerTransport
     public void Pause()
     {
         IsPaused = true;
-        _world.Trace.Print($"{Id} is paused");
+        _world.Trace.Print($"{this} is paused");
     }
 
     /// <summary>Pauses the process for a while, if it runs.</summary>
@@ -306,9 +350,12 @@ internal sealed class SimulatedMachine : IPeerTransport
 
         IsPaused = false;
         ResumedMs = _world.Events.NowMs;
-        _world.Trace.Print($"{Id} resumes");
-        ScheduleLoop(0);
-        _workers.Schedule();
+        _world.Trace.Print($"{this} resumes");
+        if (IsUp)
+        {
+            ScheduleLoop(0);
+            _workers.Schedule();
+        }
     }
 
     /// <summary>Ends the faults of the disk, and lets the process run.</summary>
@@ -345,14 +392,6 @@ internal sealed class SimulatedMachine : IPeerTransport
         ScheduleLoopSoon();
     }
 
-    public bool Send(NodeId to, PeerChannel channel, PeerFrame frame) => _world.Network.Send(Id, to, channel, frame);
-
-    /// <inheritdoc/>
-    public void Follow(Configuration configuration)
-    {
-        // Every machine can reach every other by its id.
-    }
-
     /// <summary>Schedules a loop iteration soon, because there is input.</summary>
     public void ScheduleLoop(long delayUs)
     {
@@ -378,76 +417,40 @@ internal sealed class SimulatedMachine : IPeerTransport
         );
     }
 
-    private void Boot()
+    public override string ToString() => Id.IsNone ? Name : $"{Id}";
+
+    private void StartLoop(SimulatedProcess process)
     {
-        _directory = Disk.OpenDataDirectory(DataPath);
-        if (IsDamaged && (_directory.IsOlderCopy || _directory.Identity is null))
-        {
-            // The product refuses the first. In the second, it starts a new node, which the cluster refuses.
-            throw new DataDirectoryException(DataPath, -1, "the last process ended while its files were missing");
-        }
-
-        NodeIdentity identity = _directory.Identity
-            ?? throw new SimulationFailureException($"machine {Id} lost its identity");
-
-        // The log must hold the largest batch, and hostile clients write much more at once.
-        int scale = _world.Profile.Services is null ? 1 : 8;
-        WalOptions wal = new()
-        {
-            SegmentBytes = scale * Wal.SegmentBytes,
-            MaxRecycledSegments = Wal.MaxRecycledSegments,
-            MaxRetainedBytes = _world.Profile.KeptLogBytes,
-        };
-        RecoveredNode recovered = NodeRecovery.Recover(Disk, _directory, identity, wal, NowMs, () => ApplyDelay.NowUs);
-        _wal = recovered.Log;
-        _world.Invariants.Recovered(Id, recovered);
-        _workers.Log = recovered.Start.Log;
-        NodeOptions options = new()
-        {
-            Cluster = identity.Cluster,
-            Raft = new RaftOptions
-            {
-                Id = Id,
-                Seed = _random.NextBits(),
-                CatchUpBytes = _world.Profile.CatchUpBytes,
-                LogFetchBytes = 4 << 10,
-                ReadReplicaTimeoutMs = 3_000,
-                DeadMemberTimeoutMs = _world.Deployment?.DeadMemberTimeoutMs,
-                ShortensFirstElection = true,
-            },
-            SnapshotLogBytes = SnapshotLogBytes,
-            Placement = new Placement(Zone, LeaderPriority ?? DrawPriority()),
-            SnapshotChunkBytes = 4 << 10,
-            LogReserveBytes = scale * (32 << 10),
-            MemoryQuotaBytes = MemoryQuotaBytes,
-        };
-        Host = _world.Profile.Services is null ? null : new SimulatedHost(_world, this);
-        options = Host?.Adapt(options) ?? options;
-        Replica = Deployed?.Process!.CreateReplica(options, recovered.Start)
-            ?? new Replica(options, recovered.Start, this);
-        Host?.OnStarted(identity, Replica);
+        _world.Invariants.Recovered(Id, process.Recovered);
+        _workers.Log = process.Recovered.Start.Log;
+        Replica = process.Node.StartedReplica;
+        Services?.OnStarted();
         Admission = _world.Profile.MinSeats > 0 ? new SimulatedAdmission(_world, this) : null;
+        _world.Disks.CheckKnown(this);
+        _world.Trace.Print(
+            $"{Id} starts: term {Replica.Status.Term}, log up to {Replica.Status.DurableIndex}, applied {Replica.Status.AppliedIndex}"
+        );
+        _world.OnStarted(this);
+        _world.Coverage.Hit("clock ran fast or slow", _clockPercent == 100 ? 0 : 1);
+        _world.Network.Restarted(LinkId);
+        ScheduleLoop(0);
+        ScheduleTick(Incarnation);
     }
 
     // A machine keeps its priority across restarts.
     private int DrawPriority() =>
         _world.Profile.HasPriorities ? new RandomStream(_world.Seed, $"priority of {Name}").Below(3) - 1 : 0;
 
-    private void End()
+    private void End(bool isSilent = false)
     {
-        Deployed?.EndProcess(isSilent: false);
+        Process?.Transport?.Close(isSilent);
         Incarnation++;
         Replica = null;
         Admission = null;
-        Host?.Dispose();
-        Host = null;
+        Process?.Dispose();
+        Process = null;
         _workers.End();
-        _wal?.Dispose();
-        _wal = null;
-        _directory?.Dispose();
-        _directory = null;
         IsPaused = false;
-        _removal.Reset();
         _isLoopScheduled = false;
         _world.OnEnded(this);
     }
@@ -462,11 +465,6 @@ internal sealed class SimulatedMachine : IPeerTransport
 
         _world.OnIteration(this);
         _wakeMs = Replica!.PlanSleep();
-        if (Replica.Status.IsRemoved)
-        {
-            _removal.Begin($"an entry up to {Replica.Status.AppliedIndex} of its own log says so");
-        }
-
         _workers.Schedule();
     }
 
@@ -479,7 +477,6 @@ internal sealed class SimulatedMachine : IPeerTransport
             {
                 WakeIfDue();
                 _world.Events.After(TickUs, Tick);
-                _removal.Dial();
             }
         }
     }

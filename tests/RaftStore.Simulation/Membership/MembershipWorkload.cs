@@ -1,5 +1,4 @@
 using RaftStore.Node.Bootstrap;
-using RaftStore.Simulation.Bootstrap;
 using RaftStore.Simulation.Invariants;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Time;
@@ -89,7 +88,7 @@ internal sealed class MembershipWorkload
     public void Join(SimulatedMachine machine, bool autoPromote, NodeId replaces)
     {
         _joiners.Add(machine, new SimulatedJoinEndpoint(_world, this, _invariants, autoPromote, replaces));
-        new BootstrapHost(_world, this, machine, discovery: null).Start();
+        new DirectNode(_world, machine) { Joins = true }.Start();
     }
 
     /// <summary>Makes a machine with an empty disk join with <c>--read-replica</c>.</summary>

@@ -148,7 +148,7 @@ internal sealed class BackupScenario : IDisposable
 
     private void OnStarted(SimulatedMachine machine)
     {
-        BackupProcess process = new(_world, machine.Host!, _settings);
+        BackupProcess process = new(_world, machine.Services!, _settings);
         _processes[machine] = process;
         _threads.Add(process.Thread);
         process.Scheduler.Start();

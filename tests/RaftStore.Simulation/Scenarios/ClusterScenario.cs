@@ -38,7 +38,7 @@ internal sealed class ClusterScenario
         else
         {
             _services = new ServiceWorkload(world, _workload);
-            world.Started += machine => machine.Host!.Start(() => HostInvariants.ReadStaleAsync(machine.Host));
+            world.Started += machine => machine.Services!.Start(() => HostInvariants.ReadStaleAsync(machine.Services));
         }
 
         world.Workload = _workload;

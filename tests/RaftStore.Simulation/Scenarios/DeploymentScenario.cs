@@ -74,7 +74,7 @@ internal sealed class DeploymentScenario(SimulatedWorld world)
     /// </summary>
     private void AnnounceUnheardMoves()
     {
-        if (world.Leader is not { Deployed.Process: { } process } leader)
+        if (world.Leader is not { } leader)
         {
             return;
         }
@@ -84,7 +84,7 @@ internal sealed class DeploymentScenario(SimulatedWorld world)
             if (node.Machine.Replica?.Status.Configuration.IsMember(leader.Id) == false)
             {
                 world.Trace.Print($"an operator tells {leader.Id} the address of {node}");
-                process.MoveMember(node.Machine.Id, node.Address, node.ClientAddress);
+                leader.Deployed!.MoveMember(node.Machine.Id, node.Address, node.ClientAddress);
             }
         }
     }

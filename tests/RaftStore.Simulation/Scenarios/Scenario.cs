@@ -55,6 +55,16 @@ internal sealed record Scenario(
             CoveragePoints.OfHealing
         );
 
+    public static Scenario Succession { get; } =
+        new(
+            "succession",
+            24,
+            WorldParts.None,
+            SuccessionScenario.Draw,
+            world => new SuccessionScenario(world).Run(),
+            CoveragePoints.OfSuccession
+        );
+
     public static Scenario Leases { get; } =
         new("leases", 20, UsualParts, LeaseScenario.Draw, LeaseScenario.Run, CoveragePoints.OfLeases);
 
@@ -88,7 +98,8 @@ internal sealed record Scenario(
             CoveragePoints.OfEtcd
         );
 
-    public static IReadOnlyList<Scenario> All { get; } = [Cluster, Deployment, Healing, Leases, Backups, Client, Etcd];
+    public static IReadOnlyList<Scenario> All { get; } =
+    [Cluster, Deployment, Healing, Succession, Leases, Backups, Client, Etcd];
 
     public static Scenario? Find(string name) => All.FirstOrDefault(scenario => scenario.Name == name);
 

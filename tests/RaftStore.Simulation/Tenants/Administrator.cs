@@ -114,7 +114,7 @@ internal sealed class Administrator(ClientContext context)
                 long newest = response.Events?[^1].Kv!.ModRevision ?? 0;
                 SimAssert.That(
                     newest <= revokedAt,
-                    $"{connection.Host!.Id} shows revision {newest} to a watch whose permission ended at {revokedAt}"
+                    $"{connection.Host!.Node.Id} shows revision {newest} to a watch whose permission ended at {revokedAt}"
                 );
                 context.World.Coverage.Hit(
                     "watch ended by a revoked permission",

@@ -88,7 +88,7 @@ internal static class HistoryRequests
 
     private static Task<(T? Value, Problem? Problem)> ScanAsync<T>(
         this ServiceClient client,
-        Func<SimulatedHost, ServiceCallContext, ReadOutcome, ValueTask<(T, Problem?)>> scan,
+        Func<SimulatedServices, ServiceCallContext, ReadOutcome, ValueTask<(T, Problem?)>> scan,
         Moment? at = null
     ) =>
         client.ServeAsync<T>(

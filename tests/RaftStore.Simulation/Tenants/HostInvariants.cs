@@ -34,9 +34,9 @@ internal static class HostInvariants
     private const int StaleReadTimeouts = 4;
 
     /// <summary>Checks a running process at any time.</summary>
-    public static void Check(SimulatedHost host)
+    public static void Check(SimulatedServices host)
     {
-        MemoryBudget budget = host.Budget;
+        MemoryBudget budget = host.Node.Budget;
         HashSet<WatchedChange> unsent = new(ReferenceEqualityComparer.Instance);
         long watches = 0;
 
@@ -54,11 +54,11 @@ internal static class HostInvariants
         long permittedBytes = budget.Resident.UsedBytes + budget.Transfers.UsedBytes;
         SimAssert.That(
             heldBytes <= permittedBytes,
-            $"{host.Id} holds {heldBytes} bytes for {watches} watches, but has permits for only {permittedBytes}"
+            $"{host.Node.Id} holds {heldBytes} bytes for {watches} watches, but has permits for only {permittedBytes}"
         );
         SimAssert.That(
             permittedBytes + host.Watches.BacklogBytes <= budget.TotalBytes - budget.Shares.MaxStore,
-            $"{host.Id} has permits for {permittedBytes} bytes and a backlog of {host.Watches.BacklogBytes}, but its budget is {budget.TotalBytes}"
+            $"{host.Node.Id} has permits for {permittedBytes} bytes and a backlog of {host.Watches.BacklogBytes}, but its budget is {budget.TotalBytes}"
         );
     }
 
@@ -73,18 +73,18 @@ internal static class HostInvariants
     /// Sends stale reads as long as the process runs. Without a leader, it may refuse them only until it has noticed
     /// that it is alone, or while it cannot know who may read.
     /// </summary>
-    public static async Task ReadStaleAsync(SimulatedHost host)
+    public static async Task ReadStaleAsync(SimulatedServices host)
     {
         ServiceCallContext call = new(new Caller(0, null, IPAddress.Loopback), RequiredPermission.Keys);
         for (
             int refusedMs = 0;
             refusedMs <= StaleReadTimeouts * host.Settings.MaxElectionTimeoutMs;
-            await host.DelayAsync(StaleReadEveryMs)
+            await host.Node.DelayAsync(StaleReadEveryMs)
         )
         {
             using ReadOutcome read = await host.Store.ReadAsync(call, new ReadConstraints(IsStale: true));
             bool mustServe =
-                host.StartedReplica is { Status.Leader.IsNone: true, View: not null }
+                host.Node.StartedReplica is { Status.Leader.IsNone: true, View: not null }
                 && !host.IsNewMember
                 && host.Permissions.Rules is { } rules
                 && (rules.IsEnabled || !rules.Accounts.Any());
@@ -92,24 +92,24 @@ internal static class HostInvariants
         }
 
         throw new SimulationFailureException(
-            $"{host.Id}, a {(host.IsReadReplica ? "read replica" : "member")} without a leader, keeps refusing stale reads"
+            $"{host.Node.Id}, a {(host.Node.IsReadReplica ? "read replica" : "member")} without a leader, keeps refusing stale reads"
         );
     }
 
     /// <summary>Checks a process that has no clients any more.</summary>
-    public static void CheckIdle(SimulatedHost host)
+    public static void CheckIdle(SimulatedServices host)
     {
-        MemoryBudget budget = host.Budget;
+        MemoryBudget budget = host.Node.Budget;
         (long, long, long) bytes = (budget.Resident.UsedBytes, budget.Transfers.UsedBytes, host.Watches.BacklogBytes);
         SimAssert.That(
             bytes == default && budget.Clients.All.All(client => client.Connections.Count == 0),
-            $"{host.Id} has no clients, but counts {bytes} bytes in its two pools and the backlog"
+            $"{host.Node.Id} has no clients, but counts {bytes} bytes in its two pools and the backlog"
         );
         foreach (PriorityLevel level in host.Fairness.Levels)
         {
             SimAssert.That(
                 level.Load is { UsedSeats: 0, Waiting: 0 },
-                $"{host.Id} has no clients, but its queue for {level.Name} reports {level.Load}"
+                $"{host.Node.Id} has no clients, but its queue for {level.Name} reports {level.Load}"
             );
         }
     }

@@ -253,15 +253,16 @@ internal sealed class HostileTenant(ClientContext context, LeaseClients victims,
                     KvResult result;
                     do
                     {
-                        await host.DelayAsync(_random.Below(1_000));
+                        await host.Node.DelayAsync(_random.Below(1_000));
                     } while (!reading.TryFinish(out result));
 
                     SimAssert.That(
                         result.Status != KvStatus.ComparisonFailed
                             && result.Parts.All(part => part.Deleted == expected),
-                        $"a read of {expected} keys on {host.Id} sees later writes"
+                        $"a read of {expected} keys on {host.Node.Id} sees later writes"
                     );
-                    bool isOvertaken = result.Parts.Count > 0 && host.StartedReplica.View?.Revision > result.Revision;
+                    bool isOvertaken =
+                        result.Parts.Count > 0 && host.Node.StartedReplica.View?.Revision > result.Revision;
                     context.World.Coverage.Hit("count corrected for later writes", isOvertaken ? 1 : 0);
                 }
                 catch (RevisionCompactedException)
@@ -393,21 +394,21 @@ internal sealed class HostileTenant(ClientContext context, LeaseClients victims,
         await Client.CallAsync<bool>(
             async (host, call) =>
             {
-                long installed = host.StartedReplica.Counters.SnapshotsInstalled;
+                long installed = host.Node.StartedReplica.Counters.SnapshotsInstalled;
                 using ChangeOutcome outcome = await host.Store.DeleteWithPreviousAsync(call, Keys);
                 if (outcome is { Problem: null, Result.Deferred: { } deleted })
                 {
-                    await host.DelayAsync(_random.Below(6_000));
+                    await host.Node.DelayAsync(_random.Below(6_000));
                     long count = CountItems(outcome.Reader!, deleted);
                     SimAssert.That(
                         count == outcome.Result.Deleted
-                            || host.StartedReplica.Counters.SnapshotsInstalled > installed
-                            || host.StartedReplica.View is null,
-                        $"{host.Id} returns {count} of {outcome.Result.Deleted} deleted keys to a client that paused"
+                            || host.Node.StartedReplica.Counters.SnapshotsInstalled > installed
+                            || host.Node.StartedReplica.View is null,
+                        $"{host.Node.Id} returns {count} of {outcome.Result.Deleted} deleted keys to a client that paused"
                     );
                     context.World.Coverage.Hit(
                         "deleted values read after their compaction",
-                        host.StartedReplica.View?.CompactedRevision > deleted.Revision ? 1 : 0
+                        host.Node.StartedReplica.View?.CompactedRevision > deleted.Revision ? 1 : 0
                     );
                 }
 

@@ -12,7 +12,7 @@ using RaftStore.Simulation.Tracing;
 namespace RaftStore.Simulation.Tenants;
 
 /// <summary>Serves a request inside a machine's process, as an endpoint of the server does.</summary>
-internal delegate ValueTask<(T Value, Problem? Problem)> Handler<T>(SimulatedHost host, ServiceCallContext call);
+internal delegate ValueTask<(T Value, Problem? Problem)> Handler<T>(SimulatedServices host, ServiceCallContext call);
 
 /// <summary>
 /// Sends the requests of one client to random machines, in place of sockets and Kestrel. Any number of requests may be
@@ -39,8 +39,8 @@ internal sealed class ServiceClient(ClientContext context, string user, int addr
     public static string PasswordOf(string user) => $"password of {user}";
 
     /// <summary>A machine that accepts clients; null if there is none.</summary>
-    public SimulatedHost? DrawHost() =>
-        context.World.DrawRunning(_random)?.Host is { IsNewReadReplica: false } host ? host : null;
+    public SimulatedServices? DrawHost() =>
+        context.World.DrawRunning(_random)?.Services is { Node.State.IsNewReadReplica: false } host ? host : null;
 
     /// <summary>Tries once to log in. After a success, all requests carry the new token.</summary>
     public async Task<Problem?> LogInAsync(string password)
@@ -85,7 +85,7 @@ internal sealed class ServiceClient(ClientContext context, string user, int addr
         );
 
     public async Task<(KvResult Result, Problem? Problem)> WriteAsync(
-        Func<SimulatedHost, ServiceCallContext, ValueTask<ChangeOutcome>> write,
+        Func<SimulatedServices, ServiceCallContext, ValueTask<ChangeOutcome>> write,
         RequiredPermission permission = RequiredPermission.Keys
     )
     {
@@ -153,7 +153,7 @@ internal sealed class ServiceClient(ClientContext context, string user, int addr
     ) => CallAsync(DrawHost(), permission, handle);
 
     private async Task<(T? Value, Problem? Problem)> CallAsync<T>(
-        SimulatedHost? host,
+        SimulatedServices? host,
         RequiredPermission permission,
         Handler<T> handle
     )
@@ -176,12 +176,12 @@ internal sealed class ServiceClient(ClientContext context, string user, int addr
         (T? value, Problem? problem) = await response.Task;
 
         // I15: a token lasts for the login's time to live, which is far longer than a run and than any step of a clock.
-        SimAssert.That(problem?.IsTokenInvalid != true, $"{host.Id} rejects the token of {user}");
+        SimAssert.That(problem?.IsTokenInvalid != true, $"{host.Node.Id} rejects the token of {user}");
         context.World.Trace.Note(((long)address << 16) + (problem?.Type.Status ?? 0));
         return (value, problem);
     }
 
-    private async Task<(T?, Problem?)> ServeAsync<T>(SimulatedHost host, ServiceCallContext call, Handler<T> handle)
+    private async Task<(T?, Problem?)> ServeAsync<T>(SimulatedServices host, ServiceCallContext call, Handler<T> handle)
     {
         (Caller caller, Problem? problem) =
             _token is null || call.Permission == RequiredPermission.None

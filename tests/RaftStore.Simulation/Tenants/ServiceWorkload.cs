@@ -48,7 +48,8 @@ internal sealed class ServiceWorkload
 
     private SimulatedWorld World => _context.World;
 
-    private IEnumerable<SimulatedHost> Hosts => World.Machines.Select(machine => machine.Host).OfType<SimulatedHost>();
+    private IEnumerable<SimulatedServices> Hosts =>
+        World.Machines.Select(machine => machine.Services).OfType<SimulatedServices>();
 
     /// <summary>Sets up the accounts on a network without faults, and starts the clients.</summary>
     public void Start()
@@ -91,7 +92,7 @@ internal sealed class ServiceWorkload
     public void CheckIdle()
     {
         HostInvariants.CheckLocks();
-        foreach (SimulatedHost host in Hosts)
+        foreach (SimulatedServices host in Hosts)
         {
             HostInvariants.CheckIdle(host);
             World.Coverage.Hit(
@@ -129,16 +130,16 @@ internal sealed class ServiceWorkload
     /// <summary>Checks the processes regularly.</summary>
     private async Task MonitorAsync()
     {
-        long term = Hosts.Max(host => host.StartedReplica.Status.Term);
+        long term = Hosts.Max(host => host.Node.StartedReplica.Status.Term);
         for (; !_context.IsEnding; await _context.DelayAsync(CheckEveryMs))
         {
             HostInvariants.CheckLocks();
-            foreach (SimulatedHost host in Hosts)
+            foreach (SimulatedServices host in Hosts)
             {
                 HostInvariants.Check(host);
                 SimAssert.That(
-                    !_context.IsCalm || host.StartedReplica.Status.Term == term,
-                    $"the clients alone have caused an election on {host.Id}"
+                    !_context.IsCalm || host.Node.StartedReplica.Status.Term == term,
+                    $"the clients alone have caused an election on {host.Node.Id}"
                 );
             }
         }

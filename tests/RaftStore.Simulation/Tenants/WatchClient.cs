@@ -21,7 +21,7 @@ internal sealed class WatchClient(ClientContext context, ServiceClient client, s
 
     private readonly RandomStream _random = context.RandomFor($"watcher of {client.User}, {isPrompt}");
     private Watch[] _watches = [];
-    private SimulatedHost? _host;
+    private SimulatedServices? _host;
     private long? _lastRevision;
     private bool _hasCaughtUp;
 
@@ -142,7 +142,7 @@ internal sealed class WatchClient(ClientContext context, ServiceClient client, s
     }
 
     /// <returns>False if a watch has ended, so that the client must connect again.</returns>
-    private bool Take(WatchResponse response, SimulatedHost host)
+    private bool Take(WatchResponse response, SimulatedServices host)
     {
         Watch? watch = _watches.FirstOrDefault(watch => watch.Request.WatchId == response.WatchId);
         long revision = response.Header!.Revision;
@@ -158,7 +158,7 @@ internal sealed class WatchClient(ClientContext context, ServiceClient client, s
         else if (response.Created)
         {
             watch!.IsCreated = true;
-            watch.IsBeforeHistory = watch.Revision + 1 < host.Replica?.View?.FirstChange;
+            watch.IsBeforeHistory = watch.Revision + 1 < host.Node.Replica?.View?.FirstChange;
         }
         else if (response.Events is { } events)
         {
@@ -188,7 +188,7 @@ internal sealed class WatchClient(ClientContext context, ServiceClient client, s
         return !response.Canceled;
     }
 
-    private void SkipCompacted(Watch? watch, long resumeAt, SimulatedHost host)
+    private void SkipCompacted(Watch? watch, long resumeAt, SimulatedServices host)
     {
         if (watch is not null && resumeAt > 0)
         {
@@ -203,7 +203,7 @@ internal sealed class WatchClient(ClientContext context, ServiceClient client, s
 
             SimAssert.That(
                 resumeAt <= oldest && resumeAt > watch.Revision + 1,
-                $"{host.Id} tells a watch at revision {watch.Revision} to resume at {resumeAt}, but history begins at {oldest}"
+                $"{host.Node.Id} tells a watch at revision {watch.Revision} to resume at {resumeAt}, but history begins at {oldest}"
             );
             context.World.Coverage.Hit("watch ended as compacted");
             watch.Revision = resumeAt - 1;
@@ -212,11 +212,11 @@ internal sealed class WatchClient(ClientContext context, ServiceClient client, s
     }
 
     /// <summary>True if the watch's changes of a revision can never fit into the node's memory.</summary>
-    private bool IsTooLarge(Watch watch, long revision, SimulatedHost host)
+    private bool IsTooLarge(Watch watch, long revision, SimulatedServices host)
     {
         WatchedChange[] changes = ChangesOf(watch, revision - 1, revision);
         long bytes = changes.Sum(change => (watch.Request.PrevKv ? change : change with { Previous = null }).Bytes);
-        return WatchedChange.MemoryOf(changes.Length, bytes) > host.Budget.Transfers.MaxPermitBytes;
+        return WatchedChange.MemoryOf(changes.Length, bytes) > host.Node.Budget.Transfers.MaxPermitBytes;
     }
 
     private WatchedChange[] ChangesOf(Watch watch, long after, long upTo)
@@ -236,7 +236,7 @@ internal sealed class WatchClient(ClientContext context, ServiceClient client, s
     }
 
     /// <summary>Checks that the events are all of the watch's changes up to a revision.</summary>
-    private void Advance(Watch watch, long upTo, List<Event> events, SimulatedHost host)
+    private void Advance(Watch watch, long upTo, List<Event> events, SimulatedServices host)
     {
         WatchedChange[] expected = ChangesOf(watch, watch.Revision, upTo);
 
@@ -255,7 +255,7 @@ internal sealed class WatchClient(ClientContext context, ServiceClient client, s
                 );
         SimAssert.That(
             areSame,
-            $"{host.Id} takes a watch from revision {watch.Revision} to {upTo} with "
+            $"{host.Node.Id} takes a watch from revision {watch.Revision} to {upTo} with "
                 + $"[{Describe(events.Select(one => (one.Kv!.Key, one.Kv.ModRevision)))}], but the changes are "
                 + $"[{Describe(expected.Select(one => (one.Item.Key, one.Item.ModRevision)))}]"
         );

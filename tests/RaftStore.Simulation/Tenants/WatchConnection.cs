@@ -13,7 +13,7 @@ namespace RaftStore.Simulation.Tenants;
 /// writes wait while the client does not read, until the connection is closed.
 /// </summary>
 /// <param name="host">The server; null if the connection will be refused.</param>
-internal sealed class WatchConnection(ClientContext context, SimulatedHost? host, bool isGrpc)
+internal sealed class WatchConnection(ClientContext context, SimulatedServices? host, bool isGrpc)
     : IAsyncStreamReader<WatchRequest>,
         IServerStreamWriter<WatchResponse>
 {
@@ -32,7 +32,7 @@ internal sealed class WatchConnection(ClientContext context, SimulatedHost? host
     private Action? _cancel;
     private long _writtenBytes;
 
-    public SimulatedHost? Host => host;
+    public SimulatedServices? Host => host;
 
     public bool IsClosed { get; private set; }
 
@@ -88,12 +88,12 @@ internal sealed class WatchConnection(ClientContext context, SimulatedHost? host
     }
 
     /// <summary>Runs the server's end.</summary>
-    public async ValueTask<(bool, Problem?)> ServeAsync(SimulatedHost server, ServiceCallContext call)
+    public async ValueTask<(bool, Problem?)> ServeAsync(SimulatedServices server, ServiceCallContext call)
     {
         using CancellationTokenSource closed = new();
-        ConnectionMemory memory = new(server.Budget, call.Caller.Client, Evict);
+        ConnectionMemory memory = new(server.Node.Budget, call.Caller.Client, Evict);
         await using WatchSession session = new(
-            server,
+            server.Node,
             server.Store,
             server.Watches,
             new WatchCall(call with { Memory = memory }, isGrpc, closed.Token),

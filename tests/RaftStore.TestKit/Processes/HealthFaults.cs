@@ -94,6 +94,10 @@ public sealed class HealthFaults(ILauncher launcher, HealthViews views)
 
         cluster.Nodes[1].Kill();
         cluster.Nodes[2].Kill();
+
+        // The first node stays stray until another joins it.
+        cluster.Nodes[1].DataPath += "-empty";
+        cluster.Nodes[1].Start();
         await views.PassAsync(cluster, cluster.Nodes[0]);
     }
 
@@ -291,9 +295,10 @@ public sealed class HealthFaults(ILauncher launcher, HealthViews views)
     // Source: nats-io/nats-server, issue 8099.
     private async Task ForgetNodeUserAsync()
     {
-        using LoopbackCluster cluster = await LoopbackCluster.StartSecuredAsync(launcher, 1);
-        cluster.Nodes[0].Kill();
-        using TestNode node = new(cluster, cluster.Nodes[0].Name) { Joins = cluster.Nodes[0].ClientAddress };
+        using LoopbackCluster cluster = await LoopbackCluster.StartSecuredAsync(launcher, 2);
+        TestNode node = cluster.Nodes[0];
+        node.Kill();
+        node.Joins = cluster.Nodes[1].ClientAddress;
         string file = cluster.Certificates!.NodeFile;
         node.Start([
             "env",

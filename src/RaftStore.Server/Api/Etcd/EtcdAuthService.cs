@@ -7,7 +7,7 @@ namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>etcd's service <c>Auth</c>: users and roles.</summary>
 internal sealed class EtcdAuthService(
-    NodeService node,
+    LocalNode node,
     AuthService auth,
     Authorizer permissions,
     PasswordHashing passwords

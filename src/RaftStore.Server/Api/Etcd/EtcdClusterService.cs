@@ -8,7 +8,7 @@ namespace RaftStore.Server.Api.Etcd;
 /// etcd's service <c>Cluster</c>. As in etcd, the responses of this service have no revision in their header.
 /// </summary>
 internal sealed class EtcdClusterService(
-    NodeService node,
+    LocalNode node,
     KvService store,
     MemberService members,
     ServerSettings settings

@@ -10,7 +10,7 @@ namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>etcd's service <c>Election</c>. An election is a lock whose keys hold the candidates' values.</summary>
 internal sealed class EtcdElectionService(
-    NodeService node,
+    LocalNode node,
     KvService store,
     WatchService watches,
     EtcdLockService locks,

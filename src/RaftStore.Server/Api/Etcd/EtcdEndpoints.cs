@@ -128,9 +128,9 @@ internal sealed class EtcdEndpoints(
         );
 
         etcd.Unary(EtcdMethods.Status, RequiredPermission.None, maintenance.StatusAsync, "/maintenance/status")
-            .RequireNodeState(RequiredNodeState.Bootstrapped);
+            .Needs(RequestKind.ClusterStatus);
         etcd.Unary(EtcdMethods.Alarm, RequiredPermission.Authenticated, maintenance.AlarmAsync, "/maintenance/alarm")
-            .RequireNodeState(RequiredNodeState.Bootstrapped);
+            .Needs(RequestKind.ClusterStatus);
         etcd.Unary(
             EtcdMethods.Defragment,
             RequiredPermission.Settings,
@@ -157,8 +157,7 @@ internal sealed class EtcdEndpoints(
             EtcdMaintenanceService.DowngradeAsync,
             "/maintenance/downgrade"
         );
-        etcd.Unary(EtcdMethods.HealthCheck, RequiredPermission.None, maintenance.CheckHealthAsync)
-            .RequireNodeState(RequiredNodeState.None);
+        etcd.Unary(EtcdMethods.HealthCheck, RequiredPermission.None, maintenance.CheckHealthAsync).Needs(kind: null);
 
         AddAuthMethods();
         etcd.MapAll(routes);

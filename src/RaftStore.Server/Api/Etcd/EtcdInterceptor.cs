@@ -12,7 +12,7 @@ namespace RaftStore.Server.Api.Etcd;
 /// interceptor also ends open streams at shutdown, and when their credential ends. An open stream extends its login.
 /// </summary>
 internal sealed class EtcdInterceptor(
-    NodeService node,
+    LocalNode node,
     Authenticator authenticator,
     Authorizer permissions,
     ServerSettings settings
@@ -153,7 +153,7 @@ internal sealed class EtcdInterceptor(
     {
         Task leaderLostOrCancelled = wantsLeader
             ? node.WhenLeaderIsLostAsync(MaxTimeouts * settings.MinElectionTimeoutMs).WaitAsync(cancelled)
-            : node.Host.DelayAsync(Timeout.Infinite, cancelled);
+            : node.DelayAsync(Timeout.Infinite, cancelled);
         await leaderLostOrCancelled.SuppressThrowing();
     }
 

@@ -10,7 +10,7 @@ using RaftStore.Services.Overload;
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>Reads and writes of keys: etcd's service <c>KV</c>.</summary>
-internal sealed class EtcdKvService(NodeService node, KvService store, FairQueuing fairness)
+internal sealed class EtcdKvService(LocalNode node, KvService store, FairQueuing fairness)
 {
     /// <summary>Reads a range.</summary>
     public async Task<RangeResponse> RangeAsync(EtcdCall call, RangeRequest request)

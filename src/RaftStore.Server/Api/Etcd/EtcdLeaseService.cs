@@ -8,7 +8,7 @@ using RaftStore.Services.Leases;
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>etcd's service <c>Lease</c>. Times are in seconds.</summary>
-internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseService leases, ServerSettings settings)
+internal sealed class EtcdLeaseService(LocalNode node, KvService store, LeaseService leases, ServerSettings settings)
 {
     private const long MaxTtl = KvLease.MaxTtlMs / 1000;
 
@@ -196,13 +196,13 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
         // header's revision.
         ResponseHeader header = node.Header();
         ChangeOutcome outcome = await RenewAsync(call, id);
-        long? renewedMs = previous.IsCompleted ? null : node.Host.Clock.NowMs;
+        long? renewedMs = previous.IsCompleted ? null : node.Clock.NowMs;
         await previous;
 
         // The leader renews some leases in memory and others through the log, so this renewal may have finished long
         // before the previous one. The client counts the TTL from the response, so it gets only the time that is left.
         // If too little is left, the lease is renewed again.
-        long nowMs = node.Host.Clock.NowMs;
+        long nowMs = node.Clock.NowMs;
         long waitedMs = nowMs - (renewedMs ?? nowMs);
         long lateMs = waitedMs > MaxLateMs ? waitedMs : 0;
         bool isNearlyExpired = outcome.Result.Lease is { } renewed && renewed.TtlMs - lateMs < KvLease.MinTtlMs;

@@ -5,7 +5,7 @@ using RaftStore.Services.Locks;
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>etcd's service <c>Lock</c>.</summary>
-internal sealed class EtcdLockService(NodeService node, KvService store, LockService locks, EtcdKvService keys)
+internal sealed class EtcdLockService(LocalNode node, KvService store, LockService locks, EtcdKvService keys)
 {
     /// <summary>
     /// The TTL of the lease that the server grants if the caller passes none. As in etcd, nobody renews it.

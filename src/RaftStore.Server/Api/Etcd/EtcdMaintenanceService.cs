@@ -1,6 +1,5 @@
 using System.Buffers.Binary;
 using System.IO.Hashing;
-using RaftStore.Cluster.Hosting;
 using RaftStore.Etcd;
 using RaftStore.Kv;
 using RaftStore.Kv.Mvcc;
@@ -17,7 +16,7 @@ namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>etcd's service <c>Maintenance</c>. Responses describe only the node that handles the call.</summary>
 internal sealed class EtcdMaintenanceService(
-    NodeService node,
+    LocalNode node,
     KvService store,
     MemberService members,
     HealthService health,

@@ -11,7 +11,7 @@ namespace RaftStore.Server.Api.Etcd;
 /// <see cref="EtcdSnapshotWriter"/> describes.
 /// </summary>
 internal sealed partial class EtcdSnapshotService(
-    NodeService node,
+    LocalNode node,
     BackupService backups,
     Authorizer permissions,
     EtcdMaintenanceService maintenance,
@@ -68,7 +68,7 @@ internal sealed partial class EtcdSnapshotService(
 
                 // Only a stall or a dropped state cuts a write, because that resets the stream without a status.
                 cutOff.Token.ThrowIfCancellationRequested();
-                using Deadline stalled = new(BackupService.StallTimeout, node.Host.Time, captured.Dropped);
+                using Deadline stalled = new(BackupService.StallTimeout, node.Time, captured.Dropped);
                 SnapshotResponse response = new()
                 {
                     Header = node.HeaderAt(captured.View.Revision),

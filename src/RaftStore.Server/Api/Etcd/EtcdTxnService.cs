@@ -4,7 +4,7 @@ using RaftStore.Kv;
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>Transactions: etcd's method <c>Txn</c>.</summary>
-internal sealed class EtcdTxnService(NodeService node, KvService store)
+internal sealed class EtcdTxnService(LocalNode node, KvService store)
 {
     /// <summary>
     /// The maximum overhead per comparison or operation, in bytes, when a transaction is encoded as a command.

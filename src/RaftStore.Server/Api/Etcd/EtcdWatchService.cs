@@ -5,7 +5,7 @@ using RaftStore.Services.Watches;
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>etcd's service <c>Watch</c>.</summary>
-internal sealed class EtcdWatchService(NodeService node, KvService store, WatchService watches)
+internal sealed class EtcdWatchService(LocalNode node, KvService store, WatchService watches)
 {
     /// <summary>Serves a stream of watches until the client ends it.</summary>
     public async Task WatchAsync(
@@ -16,7 +16,7 @@ internal sealed class EtcdWatchService(NodeService node, KvService store, WatchS
     {
         // Only a gRPC call has the Http property.
         WatchCall watchCall = new(call.Service, IsGrpc: call.Http is not null, call.Cancelled);
-        await using WatchSession session = new(node.Host, store, watches, watchCall, responses);
+        await using WatchSession session = new(node, store, watches, watchCall, responses);
         await session.RunAsync(requests);
     }
 }

@@ -12,7 +12,7 @@ internal sealed class BackupsEndpoint(CommonHeaders common, BackupScheduler? bac
     public void Map(IEndpointRouteBuilder app)
     {
         RouteGroupBuilder routes = app.MapApiGroup("Maintenance", "backups", RequiredPermission.Metrics)
-            .RequireNodeState(RequiredNodeState.Bootstrapped);
+            .Needs(RequestKind.ClusterStatus);
         routes.MapGetAndHead("/v1/backups", GetAsync).Describe<BackupStatus>("Show the automatic backups");
     }
 

@@ -1,4 +1,3 @@
-using RaftStore.Cluster.Hosting;
 using RaftStore.Contracts;
 using RaftStore.Kv;
 using RaftStore.Node;
@@ -15,7 +14,7 @@ namespace RaftStore.Server.Api.Http;
 
 /// <summary><c>/v1/cluster</c> and <c>/v1/status</c>.</summary>
 internal sealed class ClusterEndpoints(
-    NodeService host,
+    LocalNode host,
     ServerSettings settings,
     CommonHeaders common,
     MemoryUsageService memoryUse,
@@ -38,11 +37,11 @@ internal sealed class ClusterEndpoints(
             .WithPolicy(policy => policy with { RateLimitExemption = RequiredPermission.Members });
         routes
             .MapGetAndHead("/v1/cluster", ClusterAsync)
-            .RequireNodeState(RequiredNodeState.Bootstrapped)
+            .Needs(RequestKind.ClusterStatus)
             .Describe<ClusterStatus>("Show the members and the leader");
         routes
             .MapGetAndHead("/v1/status", StatusAsync)
-            .RequireNodeState(RequiredNodeState.None)
+            .Needs(kind: null)
             .WithMetricName("status")
             .Describe<NodeStatus>("Show this node's status", [Parameters.At]);
     }
@@ -52,7 +51,7 @@ internal sealed class ClusterEndpoints(
     /// </summary>
     private async ValueTask<Problem?> ClusterAsync(HttpContext context, ApiRequest request)
     {
-        ClusterView view = await host.DescribeClusterAsync();
+        ClusterView view = await host.StartedReplica.DescribeClusterAsync(host.DefaultDeadlineMs);
         string? leader = view
             .Members.FirstOrDefault(member => !view.Leader.IsNone && member.Member.Id == view.Leader)
             ?.Member.Name;
@@ -90,15 +89,15 @@ internal sealed class ClusterEndpoints(
     {
         // The applied index whose state hash the caller wants; -1 for the newest recorded hash.
         long at = Parameters.At.Of(request.Target) ?? -1;
-        if (host.StatusOrNull is not { } status)
+        NodeState state = host.State;
+        if (state.Status is not { } status)
         {
-            string phase = host.WaitsFor is null ? "starting" : "forming";
             return common.WriteJson(
                 context.Response,
                 new StartupStatus(
                     settings.Name,
-                    host.StandsAside ?? phase,
-                    host.PhaseDetail,
+                    PhaseName(state),
+                    state.Obstacle!,
                     Environment.TickCount64 - _startedMs,
                     ServerVersion.Text,
                     health.FindProblems(showsDetails: false)
@@ -123,7 +122,7 @@ internal sealed class ClusterEndpoints(
         // when another user creates a key, and how long its value is.
         bool showsTotals =
             view is not null
-            && request.Caller.PermissionsBy(view.Table<AuthView>(), host.Host).Admin.HasFlag(AdminPermissions.Metrics);
+            && request.Caller.PermissionsBy(view.Table<AuthView>(), host).Admin.HasFlag(AdminPermissions.Metrics);
         NodeStatus body = Describe(status, hash, showsTotals) with { DataKeys = dataKeys };
         if (view is not null)
         {
@@ -168,7 +167,7 @@ internal sealed class ClusterEndpoints(
             CaughtUp: member.IsVoter ? null : member.IsCaughtUp,
             AutoPromote: member.IsVoter ? null : member.Member.AutoPromote,
             Replaces: member.Member.Replaces.IsNone ? null : member.Member.Replaces.ToString(),
-            Version: host.VersionOf(member.Member.Id),
+            Version: host.Running!.Transport.Peers.VersionOf(member.Member.Id),
             Zone: member.Member.Zone.NullIfEmpty(),
             LeaderPriority: member.Member.LeaderPriority == 0 ? null : member.Member.LeaderPriority,
             ReadReplica: member.Member.IsReadReplica ? true : null,
@@ -212,7 +211,7 @@ internal sealed class ClusterEndpoints(
             Id = status.Id.ToString(),
             Name = settings.Name,
             ClusterId = host.Cluster.ToString(),
-            Phase = PhaseName(status),
+            Phase = PhaseName(host.State),
             Role = status.Configuration.IsLearner(status.Id)
                 ? "learner"
                 : JsonNamingPolicy.KebabCaseLower.ConvertName(status.Role.ToString()),
@@ -230,7 +229,7 @@ internal sealed class ClusterEndpoints(
             Disk = status.DiskShortage is { } shortage ? new(shortage.FreeBytes, shortage.NeededBytes) : null,
             Certificates =
             [
-                .. host.Certificates.Select(files => new CertificateInfo(
+                .. host.Machine.Certificates.Select(files => new CertificateInfo(
                     files.Purpose,
                     files.Current.NotAfter,
                     files.Current.CaNotAfter
@@ -242,11 +241,15 @@ internal sealed class ClusterEndpoints(
                 showsTotals ? memory.Parts.ToDictionary() : null,
                 host.Budget.Shares.Quota
             ),
-            DisconnectedPeers = host.DisconnectedPeers.Select(member => member.Name).NullIfEmpty(),
+            DisconnectedPeers = host.Running!.DisconnectedPeers.Select(member => member.Name).NullIfEmpty(),
             DuplicatePeers = host
-                .DuplicatePeers.Select(one => new DuplicatePeer(one.Name, one.Address, one.RefusedAddress))
+                .Running.Transport.Duplicates.Recent.Select(one => new DuplicatePeer(
+                    one.Name,
+                    one.Address,
+                    one.RefusedAddress
+                ))
                 .NullIfEmpty(),
-            OlderCopyPeers = host.OlderCopyPeers.Select(member => member.Name).NullIfEmpty(),
+            OlderCopyPeers = host.Running.OlderCopyPeers.Select(member => member.Name).NullIfEmpty(),
             Problems = health.FindProblems(showsDetails: showsTotals).NullIfEmpty(),
             Queued = showsTotals ? QueuedClients().NullIfEmpty() : null,
             SyncLatency = new(
@@ -290,12 +293,16 @@ internal sealed class ClusterEndpoints(
         };
     }
 
-    private string PhaseName(ReplicaStatus status) =>
-        status switch
+    private static string PhaseName(NodeState state) =>
+        state switch
         {
-            _ when host.Phase == NodePhase.Stopping => "stopping",
-            { Divergence: not null } => "quarantined",
-            { Loading: not null } => "loading",
+            { Standing: Storage.Standing.Held } => "held",
+            { Standing: Storage.Standing.Superseded, Status: null } => "superseded",
+            { Phase: NodePhase.Forming } => "forming",
+            { Phase: NodePhase.Starting } => "starting",
+            { IsStopping: true } => "stopping",
+            { Status.Divergence: not null } => "quarantined",
+            { Status.Loading: not null } => "loading",
             _ => "running",
         };
 }

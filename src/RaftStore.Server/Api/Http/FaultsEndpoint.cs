@@ -7,7 +7,7 @@ using RaftStore.Server.Responses;
 namespace RaftStore.Server.Api.Http;
 
 /// <summary><c>/v1/faults</c>: shows, changes and clears the faults injected on this node.</summary>
-internal sealed class FaultsEndpoint(NodeService host, CommonHeaders common)
+internal sealed class FaultsEndpoint(LocalNode host, CommonHeaders common)
 {
     private static readonly Problem InjectionIsOff = new(
         ProblemType.NotFound,
@@ -16,19 +16,18 @@ internal sealed class FaultsEndpoint(NodeService host, CommonHeaders common)
 
     public void Map(IEndpointRouteBuilder app)
     {
-        RouteGroupBuilder routes = app.MapApiGroup("Faults", "faults", RequiredPermission.Faults)
-            .RequireNodeState(RequiredNodeState.None);
+        RouteGroupBuilder routes = app.MapApiGroup("Faults", "faults", RequiredPermission.Faults).Needs(kind: null);
         routes.MapGetAndHead("/v1/faults", GetAsync).Describe<NodeFaults>("Show the faults injected on this node");
         routes.MapPost("/v1/faults", InjectAsync).Describe<FaultsRequest, NodeFaults>("Inject faults on this node");
         routes.MapDelete("/v1/faults", ClearAsync).Describe<NodeFaults>("Clear the faults on this node");
     }
 
     private ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request) =>
-        new(host.Faults is { } faults ? Respond(context, faults, faults.Plan) : InjectionIsOff);
+        new(host.Machine.Faults is { } faults ? Respond(context, faults, faults.Plan) : InjectionIsOff);
 
     private async ValueTask<Problem?> InjectAsync(HttpContext context, ApiRequest request)
     {
-        if (host.Faults is not { } faults)
+        if (host.Machine.Faults is not { } faults)
         {
             return InjectionIsOff;
         }
@@ -50,7 +49,11 @@ internal sealed class FaultsEndpoint(NodeService host, CommonHeaders common)
     }
 
     private ValueTask<Problem?> ClearAsync(HttpContext context, ApiRequest request) =>
-        new(host.Faults is { } faults ? Respond(context, faults, faults.Change(_ => FaultPlan.None)) : InjectionIsOff);
+        new(
+            host.Machine.Faults is { } faults
+                ? Respond(context, faults, faults.Change(_ => FaultPlan.None))
+                : InjectionIsOff
+        );
 
     private Problem? Respond(HttpContext context, FaultInjector faults, FaultPlan plan) =>
         common.WriteJson(context.Response, FaultsJson.From(plan, faults.FramesDropped, faults.FramesDelayed));
@@ -79,7 +82,7 @@ internal sealed class FaultsEndpoint(NodeService host, CommonHeaders common)
 
         if (host.Members is not { } members)
         {
-            return new Problem(ProblemType.Forming, host.PhaseDetail);
+            return new Problem(ProblemType.Forming, host.DescribeStart());
         }
 
         foreach (string peer in change.To.Concat(change.From).Concat(change.Reset))

@@ -11,7 +11,7 @@ namespace RaftStore.Server.Api.Http;
 /// parameters are ignored, because a failed probe causes a restart of the node.
 /// </summary>
 internal sealed class HealthEndpoints(
-    NodeService node,
+    LocalNode node,
     HealthService health,
     Authorizer permissions,
     CommonHeaders common,
@@ -130,9 +130,9 @@ internal sealed class HealthEndpoints(
     /// <summary>Why <c>/health</c> fails, in etcd's words where it has some; null if it passes.</summary>
     private async ValueTask<string?> FindEtcdReasonAsync(IQueryCollection query)
     {
-        if (!node.IsStarted)
+        if (node.State.Obstacle is { } obstacle)
         {
-            return node.PhaseDetail;
+            return obstacle;
         }
 
         if (Alarms.Of(node).Select(Alarms.NameOf).Except(query["exclude"]).FirstOrDefault() is { } alarm)
@@ -140,10 +140,10 @@ internal sealed class HealthEndpoints(
             return $"ALARM {alarm}";
         }
 
-        // As in etcd, a serializable check needs no leader. A read replica with a problem fails either kind of check.
-        if (node.ReadReplicaProblem is not null || query["serializable"] == "true")
+        // As in etcd, a serializable check needs no leader.
+        if (query["serializable"] == "true")
         {
-            return node.ReadReplicaProblem?.Detail;
+            return node.Check(RequestKind.StaleRead)?.Detail;
         }
 
         if (node.Status.IsLeaderless)

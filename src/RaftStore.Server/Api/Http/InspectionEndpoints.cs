@@ -15,7 +15,7 @@ namespace RaftStore.Server.Api.Http;
 internal sealed class InspectionEndpoints(
     KvService store,
     LeaseService leases,
-    NodeService node,
+    LocalNode node,
     KeyTreeService prefixes,
     TrafficSampler traffic,
     CommonHeaders common
@@ -63,7 +63,7 @@ internal sealed class InspectionEndpoints(
             .Describe<TrafficReport>("Show this node's hottest keys and busiest clients");
         routes
             .MapGet("/v1/events", EventsAsync)
-            .RequireNodeState(RequiredNodeState.None)
+            .Needs(kind: null)
             .Describe<ClusterEventList>("List the elections and membership changes that this node has seen");
     }
 
@@ -165,7 +165,7 @@ internal sealed class InspectionEndpoints(
             common.WriteJson(
                 context.Response,
                 new ClusterEventList([
-                    .. node.Events.Select(one => new ClusterEvent(
+                    .. (node.Running?.Timeline.Events ?? []).Select(one => new ClusterEvent(
                         one.Time,
                         Environment.TickCount64 - one.TickMs,
                         one.Kind,

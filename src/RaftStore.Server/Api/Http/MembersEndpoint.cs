@@ -9,14 +9,14 @@ namespace RaftStore.Server.Api.Http;
 /// <summary>
 /// <c>/v1/cluster/members</c> and <c>/v1/cluster/transfer</c>: changes members, and transfers leadership.
 /// </summary>
-internal sealed class MembersEndpoint(NodeService host, MemberService members, CommonHeaders common)
+internal sealed class MembersEndpoint(LocalNode host, MemberService members, CommonHeaders common)
 {
     private const string MemberPrefix = "/v1/cluster/members/";
 
     public void Map(IEndpointRouteBuilder app)
     {
         RouteGroupBuilder routes = app.MapApiGroup("Cluster", "members", RequiredPermission.Members)
-            .RequireNodeState(RequiredNodeState.Running);
+            .Needs(RequestKind.Administration);
         routes
             .MapPost("/v1/cluster/members", AddAsync)
             .Describe<AddMemberRequest, MemberChangeResponse>("Add a member as a learner", [Parameters.Force]);

@@ -50,7 +50,7 @@ internal sealed class OpenApiEndpoint(IServiceProvider services, CommonHeaders c
     public void Map(IEndpointRouteBuilder app)
     {
         RouteGroupBuilder routes = app.MapApiGroup("Help", "openapi", RequiredPermission.Authenticated)
-            .RequireNodeState(RequiredNodeState.None);
+            .Needs(kind: null);
         routes.MapGetAndHead("/openapi.json", GetAsync);
     }
 
@@ -104,7 +104,7 @@ internal sealed class OpenApiEndpoint(IServiceProvider services, CommonHeaders c
 
         // Besides the endpoint's own parameters, list those that middleware handles for it.
         List<Parameter> rows = [.. policy.Parameters!];
-        if (policy.NodeState >= RequiredNodeState.Running)
+        if (policy.Kind >= RequestKind.Administration)
         {
             rows.Add(Parameters.Redirect);
         }

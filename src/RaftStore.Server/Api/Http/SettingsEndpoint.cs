@@ -6,7 +6,7 @@ using RaftStore.Services.Members;
 namespace RaftStore.Server.Api.Http;
 
 /// <summary><c>/v1/cluster/settings</c>: shows the cluster's settings, and changes several of them at once.</summary>
-internal sealed class SettingsEndpoint(NodeService host, KvService store, MemberService members, CommonHeaders common)
+internal sealed class SettingsEndpoint(LocalNode host, KvService store, MemberService members, CommonHeaders common)
 {
     public void Map(IEndpointRouteBuilder app)
     {

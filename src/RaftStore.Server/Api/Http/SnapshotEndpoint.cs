@@ -14,7 +14,7 @@ namespace RaftStore.Server.Api.Http;
 /// is stored on this node's disk.
 /// </summary>
 internal sealed class SnapshotEndpoint(
-    NodeService host,
+    LocalNode host,
     BackupService backups,
     Authorizer permissions,
     CommonHeaders common

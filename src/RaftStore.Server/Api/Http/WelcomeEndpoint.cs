@@ -28,8 +28,7 @@ internal sealed class WelcomeEndpoint(CommonHeaders common)
 
     public void Map(IEndpointRouteBuilder app)
     {
-        RouteGroupBuilder routes = app.MapApiGroup("Help", "welcome", RequiredPermission.None)
-            .RequireNodeState(RequiredNodeState.None);
+        RouteGroupBuilder routes = app.MapApiGroup("Help", "welcome", RequiredPermission.None).Needs(kind: null);
         routes.MapGetAndHead("/", GetAsync).WithPolicy(policy => policy with { IsUnmetered = true });
     }
 

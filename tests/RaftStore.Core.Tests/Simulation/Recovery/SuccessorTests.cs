@@ -1,5 +1,4 @@
-using RaftStore.Node.Recovery;
-using RaftStore.Raft;
+using RaftStore.Services.Status;
 using RaftStore.Simulation.Deployment;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Scenarios;
@@ -47,7 +46,7 @@ public sealed class SuccessorTests
         AssertNeverRun(dark);
         AssertStanding(Standing.Superseded, dark);
         Assert.True(Serves(nodes[4]));
-        Assert.Equal(3, nodes[4].Process!.ForeignNodes.Nodes.Length);
+        Assert.Equal(3, nodes[4].Process!.Node.ForeignNodes.Nodes.Length);
 
         // A new machine joins, although superseded nodes respond too.
         nodes[3].Wipe();
@@ -66,7 +65,7 @@ public sealed class SuccessorTests
         Recover(nodes[0]);
         _world.RunFor(10_000);
         nodes[0].Launch();
-        Assert.True(_world.Within(LongMs, () => nodes[1].Process?.Standing == Standing.Superseded));
+        Assert.True(_world.Within(LongMs, () => nodes[1].Process?.Node.State.Standing == Standing.Superseded));
 
         Stop(nodes[0]);
         _world.RunFor(5_000);
@@ -121,7 +120,7 @@ public sealed class SuccessorTests
         foreach (DeployedNode node in nodes.Concat(nodes))
         {
             node.Restart("an upgrade");
-            Assert.False(_world.Within(6_000, () => nodes[0].Process?.Replica is not null));
+            Assert.False(_world.Within(6_000, () => nodes[0].Process?.Node.Replica is not null));
         }
 
         AwaitServing(nodes[1..]);
@@ -183,11 +182,12 @@ public sealed class SuccessorTests
         _world.RunFor(LongMs);
 
         Assert.All(nodes, node => Assert.True(Serves(node)));
-        Assert.All(nodes, node => Assert.Contains(node.Process!.ForeignNodes.Nodes, other => other.IsRival));
+        Assert.All(nodes, node => Assert.Contains(node.Process!.Node.ForeignNodes.Nodes, other => other.IsRival));
     }
 
     private static bool Serves(DeployedNode node) =>
-        node.Process is { Replica.Status.Leader.IsNone: false, ForeignNodes: { IsKnown: true, IsOutnumbering: false } };
+        node.Process?.Node is { Replica.Status.Leader.IsNone: false, ForeignNodes.IsOutnumbering: false } running
+        && running.Check(RequestKind.Linearizable) is null;
 
     private static void Stop(params DeployedNode[] nodes) =>
         Array.ForEach(nodes, node => node.Stop("a power cut", cutsPower: true));
@@ -195,7 +195,7 @@ public sealed class SuccessorTests
     private static void Launch(DeployedNode[] nodes) => Array.ForEach(nodes, node => node.Launch());
 
     private static void AssertStanding(Standing standing, params DeployedNode[] nodes) =>
-        Assert.All(nodes, node => Assert.Equal(standing, node.Process?.Standing));
+        Assert.All(nodes, node => Assert.Equal(standing, node.Process?.Node.State.Standing));
 
     private DeployedNode[] Deploy(ulong seed, bool discovers, int voters)
     {
@@ -210,18 +210,11 @@ public sealed class SuccessorTests
         return [.. cluster.Originals];
     }
 
-    private void Recover(DeployedNode node)
-    {
-        using DataDirectory directory = node.Machine.Disk.OpenDataDirectory(SimulatedMachine.DataPath);
-        _recoveries++;
-        long start = 10_000 * (long)_recoveries;
-        RestoredCluster plan = new(new ClusterId(_recoveries << 32), node.Name, node.Address, start, start);
-        QuorumLossRecovery.Read(node.Machine.Disk, directory).Replace(node.Machine.Disk, directory, plan);
-    }
+    private void Recover(DeployedNode node) => node.Recover(++_recoveries);
 
     private void AwaitServing(params DeployedNode[] nodes) =>
         Assert.True(_world.Within(LongMs, () => nodes.All(Serves)));
 
     private void AssertNeverRun(DeployedNode[] nodes) =>
-        Assert.False(_world.Within(LongMs, () => nodes.Any(node => node.Process?.Replica is not null)));
+        Assert.False(_world.Within(LongMs, () => nodes.Any(node => node.Process?.Node.Replica is not null)));
 }

@@ -26,9 +26,9 @@ public sealed class FaultInjectorTests
             RefusalReason.None,
             await cluster[old].Replica!.ConfirmReadAsync(cluster[old].Clock.NowMs + 100)
         );
-        Assert.True(cluster[old].Faults!.FramesDropped > 0);
+        Assert.True(cluster[old].Machine.Faults!.FramesDropped > 0);
 
-        cluster[old].Faults!.Change(_ => FaultPlan.None);
+        cluster[old].Machine.Faults!.Change(_ => FaultPlan.None);
         cluster.AwaitLeader();
         Assert.Equal("meanwhile", await cluster.GetAsync(old, "key"));
     }
@@ -58,7 +58,7 @@ public sealed class FaultInjectorTests
         await cluster.PutAsync(leader, "key", "value");
         Assert.Equal((leader, term), (LeaderOf(cluster, leader), cluster[leader].Replica!.Status.Term));
 
-        cluster[deaf].Faults!.Change(_ => FaultPlan.None);
+        cluster[deaf].Machine.Faults!.Change(_ => FaultPlan.None);
         cluster.AwaitLeader();
         Assert.Equal("value", await cluster.GetAsync(deaf, "key"));
         Assert.Equal(term, cluster[leader].Replica!.Status.Term);
@@ -89,7 +89,7 @@ public sealed class FaultInjectorTests
         // There and back: no write is acknowledged before both delays are over.
         Assert.True(NodeClock.SystemMs - from >= 40, $"after {NodeClock.SystemMs - from} ms");
         Eventually.True(
-            () => cluster.Names.All(name => cluster[name].Faults!.FramesDelayed > 0),
+            () => cluster.Names.All(name => cluster[name].Machine.Faults!.FramesDelayed > 0),
             "frames of every node were late"
         );
     }
@@ -114,7 +114,7 @@ public sealed class FaultInjectorTests
             "another leads"
         );
         await cluster.PutAsync(cluster.Names.First(name => name != old), "key", "value");
-        cluster[old].Faults!.Change(_ => FaultPlan.None);
+        cluster[old].Machine.Faults!.Change(_ => FaultPlan.None);
         Assert.Equal("value", await cluster.GetAsync(old, "key"));
         await held;
     }
@@ -128,7 +128,7 @@ public sealed class FaultInjectorTests
 
         await cluster.PutAsync("n1", "key", "value");
 
-        cluster["n1"].Faults!.Change(_ => FaultPlan.None);
+        cluster["n1"].Machine.Faults!.Change(_ => FaultPlan.None);
         Assert.Equal(1, cluster["n1"].Clock.Factor);
         Assert.Equal("value", await cluster.GetAsync("n2", "key"));
     }
@@ -138,7 +138,7 @@ public sealed class FaultInjectorTests
     {
         await using HostCluster cluster = new(nodes: 1);
         await cluster.StartAsync("n1");
-        Assert.Null(cluster["n1"].Faults);
+        Assert.Null(cluster["n1"].Machine.Faults);
     }
 
     private static async Task<HostCluster> StartAsync(int electionMs = 300)
@@ -161,7 +161,7 @@ public sealed class FaultInjectorTests
     }
 
     private static void Change(HostCluster cluster, string name, FaultChange change) =>
-        cluster[name].Faults!.Change(plan => plan.With(change));
+        cluster[name].Machine.Faults!.Change(plan => plan.With(change));
 
     /// <summary>The leader's name according to a node; empty if it knows none.</summary>
     private static string LeaderOf(HostCluster cluster, string name) =>

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using System.Text;
-using Microsoft.Extensions.Logging.Abstractions;
 using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Settings;
 using RaftStore.Daemon;
@@ -16,7 +15,7 @@ internal sealed class HostCluster : IAsyncDisposable
 {
     private readonly string _root = Directory.CreateTempSubdirectory("raftstore-hosts-").FullName;
     private readonly ImmutableArray<InitialMember> _initialMembers;
-    private readonly SortedDictionary<string, NodeHost> _hosts = new(StringComparer.Ordinal);
+    private readonly SortedDictionary<string, TestHost> _hosts = new(StringComparer.Ordinal);
     private readonly SortedDictionary<string, (int ExitCode, string Line)> _ends = new(StringComparer.Ordinal);
 
     public HostCluster(int nodes)
@@ -30,7 +29,7 @@ internal sealed class HostCluster : IAsyncDisposable
 
     public IEnumerable<string> Names => _initialMembers.Select(member => member.Name);
 
-    public NodeHost this[string name] => _hosts[name];
+    public LocalNode this[string name] => _hosts[name].Host.Node;
 
     public string PathOf(string name) => Path.Combine(_root, name);
 
@@ -64,10 +63,15 @@ internal sealed class HostCluster : IAsyncDisposable
 
     public async Task StartAsync(ServerSettings settings)
     {
-        NodeHost host = new(settings, NullLoggerFactory.Instance, failure =>
+        TestHost host = new(settings, loggers: null, failure =>
             End(NodeFailure.From(failure).ExitCode, NodeFailure.From(failure).Line)
         );
-        host.Stopping.Register(() => End(0, "removed"));
+        host.Host.Node.Stopping.Register(() => End(0, "removed"));
+        lock (_ends)
+        {
+            _ends.Remove(settings.Name);
+        }
+
         _hosts[settings.Name] = host;
         await host.StartAsync();
 
@@ -75,7 +79,7 @@ internal sealed class HostCluster : IAsyncDisposable
         {
             lock (_ends)
             {
-                _ends[settings.Name] = (exitCode, line);
+                _ends.TryAdd(settings.Name, (exitCode, line));
             }
         }
     }
@@ -90,17 +94,17 @@ internal sealed class HostCluster : IAsyncDisposable
 
     public async Task StopAsync(string name)
     {
-        await _hosts[name].StopAsync(TimeSpan.FromSeconds(10));
+        await _hosts[name].DisposeAsync();
         _hosts.Remove(name);
     }
 
     public void AwaitLeader() =>
         Eventually.True(
             () =>
-                _hosts.Values.All(host => host.Replica is { } replica && !replica.Status.Leader.IsNone)
-                && _hosts.Values.Select(host => host.Replica!.Status.Leader).Distinct().Count() == 1,
+                _hosts.Keys.All(name => this[name].Replica is { } replica && !replica.Status.Leader.IsNone)
+                && _hosts.Keys.Select(name => this[name].Replica!.Status.Leader).Distinct().Count() == 1,
             $"all of {string.Join(',', _hosts.Keys)} know one leader; "
-                + $"{string.Join("; ", _hosts.Select(pair => $"{pair.Key}: {pair.Value.Phase} {pair.Value.PhaseDetail} {EndOf(pair.Key)}"))}"
+                + $"{string.Join("; ", _hosts.Keys.Select(name => $"{name}: {this[name].Phase} {this[name].State.Obstacle} {EndOf(name)}"))}"
         );
 
     /// <summary>
@@ -113,14 +117,14 @@ internal sealed class HostCluster : IAsyncDisposable
         ProposalOutcome outcome;
         do
         {
-            outcome = await _hosts[name].Replica!.WriteAsync(command, NodeClock.SystemMs + 5000);
+            outcome = await this[name].Replica!.WriteAsync(command, NodeClock.SystemMs + 5000);
         } while (outcome.Certainty != WriteCertainty.Applied && NodeClock.SystemMs < deadlineMs);
         Assert.Equal(WriteCertainty.Applied, outcome.Certainty);
     }
 
     public async Task<string?> GetAsync(string name, string key)
     {
-        Node.Runtime.Replica replica = _hosts[name].Replica!;
+        Node.Runtime.Replica replica = this[name].Replica!;
         long deadlineMs = NodeClock.SystemMs + 30_000;
         RefusalReason refusal;
         do
@@ -136,7 +140,7 @@ internal sealed class HostCluster : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        foreach (NodeHost host in _hosts.Values)
+        foreach (TestHost host in _hosts.Values)
         {
             await host.DisposeAsync();
         }

@@ -1,6 +1,5 @@
 using System.Net;
 using System.Net.Sockets;
-using Microsoft.Extensions.Logging.Abstractions;
 using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Settings;
 using RaftStore.Daemon;
@@ -25,7 +24,7 @@ public sealed class NodeHostTests
 
         await cluster.StopAsync("n1");
         await cluster.StartAsync("n1");
-        Assert.Equal(NodePhase.Running, cluster["n1"].Phase);
+        Assert.NotNull(cluster["n1"].Replica);
         cluster.AwaitLeader();
 
         Assert.Equal(id, cluster["n1"].Cluster);
@@ -117,7 +116,7 @@ public sealed class NodeHostTests
                 .Members!.Voters.Select(member => member.PeerAddress)
                 .SequenceEqual(moved.Select(member => member.PeerAddress))
         );
-        Assert.All(cluster.Names, name => Assert.Empty(cluster[name].DuplicatePeers));
+        Assert.All(cluster.Names, name => Assert.Empty(cluster[name].Running!.Transport.Duplicates.Recent));
     }
 
     // Defect: only the members' memory held the refusal. The clone kept dialling, and took over when they restarted.
@@ -146,9 +145,7 @@ public sealed class NodeHostTests
             PeerAdvertise = address,
         };
         Exception? failure = null;
-        await using (
-            NodeHost clone = new(settings, NullLoggerFactory.Instance, fatal => Volatile.Write(ref failure, fatal))
-        )
+        await using (TestHost clone = new(settings, loggers: null, fatal => Volatile.Write(ref failure, fatal)))
         {
             await clone.StartAsync();
             await Eventually.HoldsAsync("the clone exits", () => Volatile.Read(ref failure) is not null);
@@ -156,7 +153,7 @@ public sealed class NodeHostTests
 
         Assert.Contains("claimed to be n2", Assert.IsType<DataDirectoryException>(failure).Message);
         Assert.Null(cluster.EndOf("n2"));
-        await using NodeHost again = new(settings, NullLoggerFactory.Instance, _ => { });
+        await using TestHost again = new(settings);
         await Assert.ThrowsAsync<DataDirectoryException>(() => again.StartAsync());
     }
 
@@ -173,14 +170,14 @@ public sealed class NodeHostTests
 
         await Eventually.HoldsAsync("n1 knows why n2 is down", async () =>
         {
-            await using NodeHost refused = new(cluster.SettingsOf("n2"), NullLoggerFactory.Instance, _ => { });
+            await using TestHost refused = new(cluster.SettingsOf("n2"));
             await Assert.ThrowsAsync<DataDirectoryException>(() => refused.StartAsync());
-            return cluster["n1"].OlderCopyPeers.Any(member => member.Name == "n2");
+            return cluster["n1"].Running!.OlderCopyPeers.Any(member => member.Name == "n2");
         });
 
         File.Delete(marker);
         await cluster.StartAsync("n2");
-        await Eventually.HoldsAsync("n1 forgets it", () => !cluster["n1"].OlderCopyPeers.Any());
+        await Eventually.HoldsAsync("n1 forgets it", () => !cluster["n1"].Running!.OlderCopyPeers.Any());
     }
 
     [Fact]
@@ -191,8 +188,8 @@ public sealed class NodeHostTests
         await cluster.StartAsync("n1");
 
         Eventually.True(
-            () => cluster["n1"].PhaseDetail.StartsWith($"waiting to meet n3 ({cluster.PeerAddressOf("n3")}"),
-            $"n1 names n3; it says: {cluster["n1"].PhaseDetail}"
+            () => cluster["n1"].DescribeStart().StartsWith($"waiting to meet n3 ({cluster.PeerAddressOf("n3")}"),
+            $"n1 names n3; it says: {cluster["n1"].DescribeStart()}"
         );
         Assert.Equal(NodePhase.Forming, cluster["n1"].Phase);
         Assert.Null(cluster["n1"].Replica);
@@ -216,8 +213,8 @@ public sealed class NodeHostTests
 
         Eventually.True(
             () =>
-                cluster["n1"].PhaseDetail.Contains("n2 lists n4=127.0.0.1:1, which n1 does not list")
-                && cluster["n2"].PhaseDetail.Contains("n2 lists n4=127.0.0.1:1, which n1 does not list"),
+                cluster["n1"].DescribeStart().Contains("n2 lists n4=127.0.0.1:1, which n1 does not list")
+                && cluster["n2"].DescribeStart().Contains("n2 lists n4=127.0.0.1:1, which n1 does not list"),
             "both say in what the lists differ"
         );
         Assert.Equal(NodePhase.Forming, cluster["n3"].Phase);
@@ -267,14 +264,7 @@ public sealed class NodeHostTests
         await using HostCluster cluster = new(nodes: 1);
         await cluster.StartAsync("n1");
         cluster.AwaitLeader();
-        await using NodeHost second = new(
-            cluster.SettingsOf("n1") with
-            {
-                PeerListen = "127.0.0.1:0",
-            },
-            Microsoft.Extensions.Logging.Abstractions.NullLoggerFactory.Instance,
-            _ => { }
-        );
+        await using TestHost second = new(cluster.SettingsOf("n1") with { PeerListen = "127.0.0.1:0" });
 
         await Assert.ThrowsAsync<DataDirectoryException>(() => second.StartAsync());
 
@@ -299,7 +289,7 @@ public sealed class NodeHostTests
     }
 
     [Fact]
-    public async Task Host_FormedAndGivenAnotherList_KeepsItsOwn()
+    public async Task Host_FormedAloneAndGivenAList_KeepsItsOwnAndIsStray()
     {
         await using HostCluster cluster = new(nodes: 1);
         await cluster.StartAsync("n1");
@@ -316,6 +306,7 @@ public sealed class NodeHostTests
         cluster.AwaitLeader();
 
         Assert.Equal(["n1"], cluster["n1"].Members!.Voters.Select(member => member.Name));
+        Assert.True(cluster["n1"].State.IsStray);
     }
 
     // Defect: a start without --cluster warned that --cluster differs.
@@ -335,7 +326,7 @@ public sealed class NodeHostTests
         };
         using LineLogger log = new();
 
-        await using NodeHost host = new(settings, log, _ => { });
+        await using TestHost host = new(settings, log);
         await host.StartAsync();
 
         Assert.Equal(isGiven, log.Lines.Any(line => line.Contains("--cluster")));
@@ -348,11 +339,11 @@ public sealed class NodeHostTests
         await using HostCluster cluster = new(nodes: 1);
         using LineLogger log = new();
         List<Exception> reported = [];
-        await using NodeHost host = new(cluster.SettingsOf("n1"), log, reported.Add);
-        host.Failed.Register(() => throw new InsufficientMemoryException());
+        await using TestHost host = new(cluster.SettingsOf("n1"), log, reported.Add);
+        host.Host.Node.Failed.Register(() => throw new InsufficientMemoryException());
         IOException failure = new("the disk failed");
 
-        host.Fail(failure);
+        host.Host.Fail(failure);
 
         Assert.Same(failure, Assert.Single(reported));
     }
@@ -374,17 +365,17 @@ public sealed class NodeHostTests
         await using HostCluster cluster = new(nodes: 1);
         await cluster.StartAsync("n1");
         cluster.AwaitLeader();
-        NodeHost host = cluster["n1"];
+        LocalNode host = cluster["n1"];
         Node.Runtime.Replica replica = host.Replica!;
         await cluster.StopAsync("n1");
 
-        Assert.Equal(NodePhase.Stopping, host.Phase);
+        Assert.True(host.State.IsStopping);
         ProposalOutcome outcome = await replica.WriteAsync(
             Kv.Commands.PutCommand.Encode("k"u8, "v"u8),
             Node.NodeClock.SystemMs + 100
         );
         Assert.Equal(Node.WriteCertainty.NotApplied, outcome.Certainty);
-        Assert.Equal(0, host.PeerCounters.ConnectionsOpen);
+        Assert.Equal(0, host.Machine.Bootstrap.Peers.Sockets.Meter.Snapshot.ConnectionsOpen);
     }
 
     [Theory]

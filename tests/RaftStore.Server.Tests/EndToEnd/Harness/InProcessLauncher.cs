@@ -1,5 +1,4 @@
 using System.Collections;
-using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Settings;
@@ -76,7 +75,7 @@ internal sealed class InProcessLauncher : ILauncher
                 onFatal: null,
                 run.Stopping
             );
-            NodeHost host = server.Services.GetRequiredService<NodeHost>();
+            NodeHost host = server.Host;
             await using CancellationTokenRegistration stopping = run.Stopping.Register(() => End(host, run.IsKilled));
             await server.Completion.WaitAsync(CancellationToken.None);
         } while (server.WantsToRestart && !run.Stopping.IsCancellationRequested);

@@ -68,7 +68,7 @@ public sealed class ChangeApiTests : IAsyncLifetime
     [Fact]
     public async Task Get_WrittenUnderAClockThatIsAhead_IsNotLastModifiedInTheFuture()
     {
-        ReplicaHost host = _server.Service<ReplicaHost>();
+        LocalNode host = _server.Service<LocalNode>();
         DateTimeOffset tomorrow = DateTimeOffset.UtcNow.AddDays(1);
         _server.Client.DefaultRequestHeaders.Add("Prefer", "author");
 

@@ -109,7 +109,7 @@ public sealed class DivergenceApiTests
     private static void Corrupt(TestServer server)
     {
         const BindingFlags Hidden = BindingFlags.Instance | BindingFlags.NonPublic | BindingFlags.Public;
-        object node = server.Service<NodeHost>().Replica!;
+        object node = server.Service<LocalNode>().Replica!;
         object store = node.GetType().GetProperty("Store", Hidden)!.GetValue(node)!;
         object state = store.GetType().GetField("_state", Hidden)!.GetValue(store)!;
         PropertyInfo revision = state.GetType().GetProperty("Revision", Hidden)!;

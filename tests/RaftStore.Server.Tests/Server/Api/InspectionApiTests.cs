@@ -2,11 +2,11 @@ using System.Net;
 using System.Text;
 using System.Text.Json;
 using Microsoft.Extensions.Time.Testing;
+using RaftStore.Cluster.Hosting;
 using RaftStore.Contracts;
 using RaftStore.Kv.Reads;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Inspection;
-using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Tests.Api;
 
@@ -151,7 +151,7 @@ public sealed class InspectionApiTests(OneNode node) : IClassFixture<OneNode>
         await node.PutAsync(prefix + "/b", "1");
         Assert.Same(first, await MeasureAsync());
         time.Advance(KeyTreeService.CachedPerKey);
-        KvView view = node.Server.Service<NodeService>().View!;
+        KvView view = node.Server.Service<LocalNode>().View!;
         PrefixUsage second = await MeasureAsync(view);
         time.Advance(TimeSpan.FromDays(1));
 
@@ -160,7 +160,7 @@ public sealed class InspectionApiTests(OneNode node) : IClassFixture<OneNode>
 
         async Task<PrefixUsage> MeasureAsync(KvView? of = null)
         {
-            using KvReader reader = (of ?? node.Server.Service<NodeService>().View!).OpenReader();
+            using KvReader reader = (of ?? node.Server.Service<LocalNode>().View!).OpenReader();
             return await service.MeasureAsync(reader, Encoding.UTF8.GetBytes(prefix), CancellationToken.None);
         }
     }

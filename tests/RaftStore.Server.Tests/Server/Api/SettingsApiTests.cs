@@ -2,8 +2,11 @@ using System.Net;
 using System.Net.Http.Headers;
 using System.Text;
 using System.Text.Json.Nodes;
+using RaftStore.Kv.Commands;
 using RaftStore.Server.Tests.Support;
+using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
+using RaftStore.Services.Keys;
 
 namespace RaftStore.Server.Tests.Api;
 
@@ -141,9 +144,12 @@ public sealed class SettingsApiTests : IAsyncLifetime
     {
         await PatchAsync("""{"valueBytesMax":16777216}""");
 
-        using HttpResponseMessage response = await PutAsync(new string('k', 64 << 10), 16 << 20);
+        using ChangeOutcome put = await _server
+            .Service<KvService>()
+            .WriteAsync(new(default, RequiredPermission.Keys), new PutCommand(new byte[64 << 10], new byte[16 << 20]));
 
-        Assert.Contains("log entry", await ProblemAssert.IsAsync(ProblemType.ValueTooLarge, response));
+        Assert.Equal(ProblemType.ValueTooLarge, put.Problem?.Type);
+        Assert.Contains("log entry", put.Problem!.Detail);
     }
 
     [Fact]

@@ -8,6 +8,7 @@ using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
+using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Settings;
 using RaftStore.Cluster.Tests.Tls;
 using RaftStore.Cluster.Tls;
@@ -15,7 +16,6 @@ using RaftStore.Node.Supervision;
 using RaftStore.Server.Connections;
 using RaftStore.Server.Tests.Security;
 using RaftStore.Server.Tests.Support;
-using RaftStore.Services.Status;
 using RaftStore.Testing;
 
 namespace RaftStore.Server.Tests.Connections;
@@ -309,8 +309,13 @@ public sealed class ClientTlsTests : IDisposable
     public async Task Hello_OfAClientThatHasLeft_IsNotAnswered()
     {
         await using TestServer server = Start(_ca.IssueFiles("server", "localhost"));
-        NodeService node = server.Services.GetRequiredService<NodeService>();
-        ClientTls tls = new(node.ClientCertificates!, node, server.Services.GetRequiredService<ServerSettings>(), _log);
+        LocalNode node = server.Services.GetRequiredService<LocalNode>();
+        ClientTls tls = new(
+            node.Machine.ClientCertificates!,
+            node,
+            server.Services.GetRequiredService<ServerSettings>(),
+            _log
+        );
         await using DefaultConnectionContext connection = new();
         Assert.NotNull(tls.OptionsFor(connection).ServerCertificateContext);
 

@@ -3,7 +3,6 @@ using Grpc.Core;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Overload;
 using RaftStore.Etcd;
 using RaftStore.Server.Tests.Support;
@@ -158,7 +157,7 @@ public sealed class UnreadStreamsTests : IAsyncLifetime
         await watch.CreateAsync(new WatchCreateRequest { Key = FloodRequests.AllKeys.Key });
         await watch.NextAsync();
 
-        _server.Service<NodeHost>().BeginShutdown();
+        _server.BeginShutdown();
         await Assert.ThrowsAsync<RpcException>(watch.NextAsync);
         await client.OpenWindowsAsync();
         await client.ReadUntilAsync(() => client.OpenStreams == 0);

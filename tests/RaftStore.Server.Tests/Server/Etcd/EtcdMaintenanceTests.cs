@@ -111,7 +111,7 @@ public sealed class EtcdMaintenanceTests
             (507, "unknown"),
             ((int)refused.StatusCode, (string?)JsonNode.Parse(await refused.Content.ReadAsStringAsync())!["outcome"])
         );
-        NodeHost host = server.Service<NodeHost>();
+        LocalNode host = server.Service<LocalNode>();
         await host.Replica!.WriteAsync(
             new PutCommand("k"u8, Incompressible.Bytes(200_000)).Encode(),
             host.Clock.NowMs + 60_000

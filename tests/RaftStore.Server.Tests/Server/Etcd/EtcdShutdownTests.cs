@@ -5,7 +5,6 @@ using Grpc.Core;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using RaftStore.Cluster.Hosting;
 using RaftStore.Etcd;
 using RaftStore.Server.Tests.Support;
 
@@ -139,5 +138,5 @@ public sealed class EtcdShutdownTests : IAsyncLifetime
             VersionPolicy = HttpVersionPolicy.RequestVersionExact,
         };
 
-    private void Stop() => _server.Service<NodeHost>().BeginShutdown();
+    private void Stop() => _server.BeginShutdown();
 }

@@ -20,15 +20,15 @@ public sealed class OvertakenReadTests
         StatusCode expected
     ) => SimulatedCluster.Run(nodes: 1, async cluster =>
         {
-            SimulatedHost host = cluster.Nodes[0].Host!;
+            SimulatedServices host = cluster.Nodes[0].Services!;
             byte[] value = new byte[500_000];
             await PutAsync(count: 1);
-            Action restore = host.Budget.Transfers.Exhaust();
+            Action restore = host.Node.Budget.Transfers.Exhaust();
             RangeRequest get = new() { Key = Bytes("k"), Revision = namesRevision ? 2 : 0 };
             Task<RangeResponse> reading = cluster.Grpc().CallAsync(EtcdMethods.Range, get);
             await cluster.DelayAsync(TimeSpan.FromMilliseconds(100));
 
-            await PutAsync(count: 2 * host.Budget.Shares.MaxStore / value.Length);
+            await PutAsync(count: 2 * host.Node.Budget.Shares.MaxStore / value.Length);
             restore();
 
             Assert.Equal(expected, (await Assert.ThrowsAsync<RpcException>(() => reading)).StatusCode);

@@ -3,14 +3,13 @@ using Microsoft.Extensions.Logging;
 using RaftStore.Client;
 using RaftStore.Cluster.Hosting;
 using RaftStore.Daemon;
-using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Tests.Hosting;
 
 public sealed class EventIdTests
 {
     [Theory]
-    [InlineData(typeof(NodeHost), typeof(NodeService), typeof(RaftStoreServer), typeof(NodeFailure))]
+    [InlineData(typeof(NodeHost), typeof(Services.Status.NodeGate), typeof(RaftStoreServer), typeof(NodeFailure))]
     [InlineData(typeof(RaftStoreClient))]
     public void LogMessages_OfOneProgram_HaveTheirOwnEventIds(params Type[] parts)
     {

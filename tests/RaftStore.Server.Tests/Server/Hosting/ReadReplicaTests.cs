@@ -4,6 +4,7 @@ using System.Text;
 using System.Text.Json.Nodes;
 using Microsoft.Extensions.DependencyInjection;
 using RaftStore.Cluster.Hosting;
+using RaftStore.Cluster.Settings;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Storage.Files;
 
@@ -175,7 +176,11 @@ public sealed class ReadReplicaTests : IAsyncDisposable
 
         RaftStoreServer alone = await StartAsync("r", disk);
 
-        await Eventually.HoldsAsync("it finds no leader", () => alone.Services.GetRequiredService<NodeHost>().IsCutOff);
+        await Eventually.HoldsAsync("it finds no leader", () =>
+            alone.Host.Node is { Phase: NodePhase.Running } node
+            && node.Clock.NowMs - node.Running!.StartedMs
+                > alone.Services.GetRequiredService<ServerSettings>().MinElectionTimeoutMs
+        );
         using HttpResponseMessage read = await _client.GetAsync(
             new Uri(alone.ClientUrls[0], "/v1/kv/k?consistency=stale")
         );

@@ -26,7 +26,7 @@ public sealed class PipelineTests(OneNode node) : IClassFixture<OneNode>
     public async Task Endpoint_WithoutPermission_FailsAtStartup()
     {
         await using WebApplication app = Build(node.Server);
-        app.MapPost(Path, HandleAsync).RequireNodeState(RequiredNodeState.None);
+        app.MapPost(Path, HandleAsync).Needs(kind: null);
 
         InvalidOperationException error = await Assert.ThrowsAsync<InvalidOperationException>(() => app.StartAsync());
 
@@ -76,7 +76,7 @@ public sealed class PipelineTests(OneNode node) : IClassFixture<OneNode>
         await using TestServer server = await TestServer.StartReadyAsync();
         await using WebApplication app = await StartAsync(server);
 
-        server.Service<NodeHost>().BeginShutdown();
+        server.BeginShutdown();
 
         Assert.Equal((StatusCodes.Status503ServiceUnavailable, 0), (await SendAsync(app, Path), _handled));
     }
@@ -88,7 +88,8 @@ public sealed class PipelineTests(OneNode node) : IClassFixture<OneNode>
             {
                 RequestsPerSecond = 2,
             },
-            server.Service<NodeHost>(),
+            server.Service<LocalNode>(),
+            server.Service<SystemEnvironment>(),
             NullLoggerFactory.Instance
         );
 

@@ -3,13 +3,13 @@ using System.Net.Http.Json;
 using System.Text;
 using System.Text.Json.Nodes;
 using Microsoft.AspNetCore.Http;
+using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Settings;
 using RaftStore.Server.Checks;
 using RaftStore.Server.Requests;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
-using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Tests.Security;
 
@@ -36,7 +36,7 @@ public sealed class ExposureTests
             RequestAuthenticator authenticator = new(
                 server.Service<Authenticator>(),
                 server.Service<Authorizer>(),
-                server.Service<NodeService>(),
+                server.Service<LocalNode>(),
                 settings
             );
             ApiRequest request = new(

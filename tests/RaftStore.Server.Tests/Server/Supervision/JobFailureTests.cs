@@ -89,7 +89,8 @@ public sealed class JobFailureTests : IDisposable
     {
         Job[] jobs =
         [
-            .. All.Where(job => job.Kind == JobKind.Side).Except([Job.FaultInjection, Job.ReadyNotification]),
+            .. All.Where(job => job.Kind == JobKind.Side)
+                .Except([Job.FaultInjection, Job.ReadyNotification, Job.RejoinCleanup]),
         ];
         using RaftStoreTestCertificates ca = new("test");
         await File.WriteAllTextAsync(_directory.PathOf("key"), new string('a', 64));
@@ -373,7 +374,7 @@ public sealed class JobFailureTests : IDisposable
                 {
                     services
                         .Select(service => service.ImplementationInstance)
-                        .OfType<NodeHost>()
+                        .OfType<LocalNode>()
                         .First()
                         .Supervisor.Failpoint = failpoint;
                     services.AddSingleton<IPasswordHasher<string>>(_hasher);

@@ -22,7 +22,7 @@ public sealed class SupervisorTests
     [Fact]
     public void SideJob_KeepsFailing_StartsAgainAfterGrowingPauses() => SimulatedCluster.Run(nodes: 1, async cluster =>
         {
-            Supervisor supervisor = Supervisors.Reporting(_ => { }, cluster.Nodes[0].Host!.Time);
+            Supervisor supervisor = Supervisors.Reporting(_ => { }, cluster.Nodes[0].Services!.Node.Time);
             List<long> startsMs = [];
 
             await supervisor.RunAsync(Job.Discovery, () =>

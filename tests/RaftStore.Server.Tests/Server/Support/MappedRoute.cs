@@ -18,7 +18,7 @@ internal sealed record MappedRoute(string Path, string[] Methods, EndpointPolicy
                 .Service<EndpointDataSource>()
                 .Endpoints.Cast<RouteEndpoint>()
                 .GroupBy(endpoint =>
-                    (Path: endpoint.RoutePattern.RawText!, PolicyOf(endpoint).Permission, PolicyOf(endpoint).NodeState)
+                    (Path: endpoint.RoutePattern.RawText!, PolicyOf(endpoint).Permission, PolicyOf(endpoint).Kind)
                 )
                 .Select(same => Of(same.Key.Path, [.. same])),
         ];

@@ -84,6 +84,9 @@ internal sealed class TestServer : WebApplicationFactory<TestServer>
     public T Service<T>()
         where T : notnull => Services.GetRequiredService<T>();
 
+    /// <summary>Makes the node stop in order, and does not wait for that.</summary>
+    public void BeginShutdown() => _node.BeginShutdown();
+
     /// <summary>
     /// Waits until the leader has set the quota from its memory. That happens just after the node is ready.
     /// </summary>

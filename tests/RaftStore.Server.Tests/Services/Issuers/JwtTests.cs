@@ -161,7 +161,7 @@ public sealed class JwtTests : IDisposable
             await _cluster.DelayAsync(TimeSpan.FromMinutes(3));
 
             Assert.Equal(200, await StatusAsync(_http, Sign("ada"), Put, "1"));
-            Assert.Contains("cannot be fetched", Assert.Single(_cluster.Leader!.Host!.IssuerKeys.Failures));
+            Assert.Contains("cannot be fetched", Assert.Single(_cluster.Leader!.Services!.IssuerKeys.Failures));
         });
 
     [Fact]

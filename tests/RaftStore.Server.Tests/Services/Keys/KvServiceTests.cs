@@ -16,7 +16,7 @@ public sealed class KvServiceTests(OneNode node) : IClassFixture<OneNode>
 
     private readonly KvService _store = node.Server.Service<KvService>();
 
-    private long NowMs => node.Server.Service<NodeHost>().Clock.NowMs;
+    private long NowMs => node.Server.Service<LocalNode>().Clock.NowMs;
 
     [Fact]
     public async Task Write_ThenRead_SeesIt()

@@ -72,7 +72,10 @@ public sealed class LongWorkTests
             // Each other client in debt raises the price, until even these few keys cost a noticeable time.
             for (int other = 0; other < 1000; other++)
             {
-                cluster.Nodes[0].Host!.Fairness.Clients.OfWorking(Account($"{other}")).AddDebt(TimeSpan.FromHours(1));
+                cluster
+                    .Nodes[0]
+                    .Services!.Fairness.Clients.OfWorking(Account($"{other}"))
+                    .AddDebt(TimeSpan.FromHours(1));
             }
 
             Assert.True((await SendAsync(cluster, method, target, body)).IsSuccessStatusCode);
@@ -153,7 +156,7 @@ public sealed class LongWorkTests
             );
             RangeResponse written = await etcd.CallAsync(EtcdMethods.Range, new RangeRequest { Key = Bytes("y") });
             Assert.Equal(applied, written.Kvs![0].Version);
-            Assert.All(cluster.Nodes[0].Host!.Fairness.Levels, level => Assert.Equal(0, level.Load.UsedSeats));
+            Assert.All(cluster.Nodes[0].Services!.Fairness.Levels, level => Assert.Equal(0, level.Load.UsedSeats));
         });
 
     // Defect: eight large reverts through each node made another client's puts time out.
@@ -201,7 +204,7 @@ public sealed class LongWorkTests
         {
             GrpcCaller etcd = cluster.Grpc(cluster.Nodes[0]);
             await FillAsync(etcd);
-            Node.NodeCounters counters = cluster.Nodes[0].Host!.StartedReplica.Counters;
+            Node.NodeCounters counters = cluster.Nodes[0].Services!.Node.StartedReplica.Counters;
             long before = counters.ConfirmedReads;
 
             await Record.ExceptionAsync(() => etcd.CallAsync(EtcdMethods.Txn, Comparing(compares)));
@@ -227,7 +230,7 @@ public sealed class LongWorkTests
     private static async Task<ClientLoad> OwnLoadAsync(SimulatedCluster cluster)
     {
         await SendAsync(cluster, "DELETE", "/v1/kv?prefix=none/");
-        return cluster.Nodes[0].Host!.Fairness.Clients.Levels[0].Owner!;
+        return cluster.Nodes[0].Services!.Fairness.Clients.Levels[0].Owner!;
     }
 
     private static Task<HttpResponseMessage> SendAsync(

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Text;
 using Grpc.Core;
+using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Overload;
 using RaftStore.Etcd;
 using RaftStore.Kv;
@@ -10,7 +11,6 @@ using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Keys;
-using RaftStore.Services.Status;
 using RaftStore.Services.Watches;
 using static RaftStore.TestKit.EtcdCaller;
 
@@ -25,7 +25,7 @@ public sealed class WatchMemoryTests : IAsyncLifetime
     private TestServer _server = null!;
     private EtcdCaller _etcd = null!;
 
-    private MemoryBudget Budget => _server.Service<NodeService>().Budget;
+    private MemoryBudget Budget => _server.Service<LocalNode>().Budget;
 
     private long WatchBytes => Budget.Resident.ReservedBytes(MemoryUse.Watch);
 

@@ -77,7 +77,7 @@ public sealed class WatchStreamTests
             new DeleteRangeRequest { Key = EtcdCaller.Bytes("a"), RangeEnd = EtcdCaller.Bytes("c") }
         );
         using WatchStream applied = await WatchAsync(server, "any");
-        using KvReader reader = server.Service<NodeHost>().StartedReplica.OpenReader(ReaderKind.Node)!;
+        using KvReader reader = server.Service<LocalNode>().StartedReplica.OpenReader(ReaderKind.Node)!;
         List<bool> found = [];
 
         // The store's lock is not recursive, so this read would throw if the lock were still held.

@@ -35,7 +35,7 @@ internal sealed class DashboardFiles(CommonHeaders common)
     public void Map(IEndpointRouteBuilder app)
     {
         RouteGroupBuilder routes = app.MapApiGroup("Dashboard", "ui", RequiredPermission.None)
-            .RequireNodeState(RequiredNodeState.None)
+            .Needs(kind: null)
             .WithPolicy(policy => policy with { IsUnmetered = true });
         routes.MapGetAndHead("/ui", RedirectAsync);
         routes.MapGetAndHead("/ui/{**file}", GetAsync);

@@ -18,12 +18,8 @@ namespace RaftStore.Server.Api.Http.Dashboard;
 /// member. The proxy presents this node's peer certificate only if the client port requires a certificate. The peer
 /// certificate gives the request no permissions on the target member.
 /// </remarks>
-internal sealed class MemberProxy(
-    NodeService node,
-    Authorizer permissions,
-    CommonHeaders common,
-    ServerSettings settings
-) : IDisposable
+internal sealed class MemberProxy(LocalNode node, Authorizer permissions, CommonHeaders common, ServerSettings settings)
+    : IDisposable
 {
     private const string Prefix = "/ui/proxy/";
 
@@ -49,7 +45,7 @@ internal sealed class MemberProxy(
     public void Map(IEndpointRouteBuilder app)
     {
         RouteGroupBuilder routes = app.MapApiGroup("Dashboard", "ui", RequiredPermission.Authenticated)
-            .RequireNodeState(RequiredNodeState.None);
+            .Needs(kind: null);
         routes.MapGet("/ui/proxy/{member}/{**path}", ForwardAsync);
         routes.MapPost("/ui/proxy/{member}/{**path}", ForwardAsync);
         routes.MapDelete("/ui/proxy/{member}/{**path}", ForwardAsync);
@@ -198,8 +194,8 @@ internal sealed class MemberProxy(
     /// </summary>
     private HttpClient CurrentClient()
     {
-        TlsCredentials? certificates = node.PeerCertificates?.Current;
-        RevocationFile? revocations = node.Certificates.FirstOrDefault()?.Revocations;
+        TlsCredentials? certificates = node.Machine.PeerCertificates?.Current;
+        RevocationFile? revocations = node.Machine.Certificates.FirstOrDefault()?.Revocations;
         IReadOnlyDictionary<string, RevocationList>? lists = revocations?.Lists;
         lock (_gate)
         {

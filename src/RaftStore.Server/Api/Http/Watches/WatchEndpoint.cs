@@ -9,7 +9,7 @@ using RaftStore.Services.Watches;
 namespace RaftStore.Server.Api.Http.Watches;
 
 /// <summary><c>GET /v1/watch</c>: reports changes as server-sent events until the client disconnects.</summary>
-internal sealed class WatchEndpoint(NodeService host, WatchService watches, CommonHeaders common)
+internal sealed class WatchEndpoint(LocalNode host, WatchService watches, CommonHeaders common)
 {
     /// <summary>The default interval of progress events, in milliseconds.</summary>
     private const int ProgressMs = 10_000;

@@ -2,6 +2,7 @@ using System.Net;
 using Microsoft.Extensions.Logging.Abstractions;
 using RaftStore.Cluster.Bootstrap;
 using RaftStore.Cluster.Settings;
+using RaftStore.Cluster.Successors;
 using RaftStore.Cluster.Transport;
 using RaftStore.Node.Bootstrap;
 using RaftStore.Node.Handshakes;
@@ -11,20 +12,20 @@ using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Storage;
 
-namespace RaftStore.Cluster.Tests.Bootstrap;
+namespace RaftStore.Cluster.Tests.Successors;
 
 /// <summary>The start of n1. Its snapshot has the members n1, n2 and n3, and its log replaces n3 with n4.</summary>
-public sealed class ForeignNodeFinderTests
+public sealed class StartCheckTests
 {
     private static readonly ClusterId Own = new(0xa);
 
     [Theory]
-    [InlineData("", "", true, "Snapshot Recovery")]
-    [InlineData("n2:1", "n2:1", false, "Snapshot Log")]
-    [InlineData("n3:1", "n3:1", true, "Snapshot Log")]
-    [InlineData("n4:1", "n4:1", false, "Snapshot Recovery")]
-    [InlineData("", "n2:1", false, "Snapshot Recovery")]
-    public async Task MayStart_NoPeerHasAQuorum_FindsASuccessorAtTheAddressesInTheLog(
+    [InlineData("", "", true, "Recovery")]
+    [InlineData("n2:1", "n2:1", false, "Log")]
+    [InlineData("n3:1", "n3:1", true, "Log Recovery")]
+    [InlineData("n4:1", "n4:1", false, "Recovery")]
+    [InlineData("", "n2:1", false, "Recovery")]
+    public async Task Start_NoPeerHasAQuorum_FindsASuccessorAtTheAddressesInTheLog(
         string successorAtFirst,
         string successorAfterReading,
         bool mayStart,
@@ -32,7 +33,7 @@ public sealed class ForeignNodeFinderTests
     )
     {
         Network network = new() { Successor = successorAtFirst };
-        List<MemberSource> sources = [];
+        List<string> sources = [];
         PeerNetwork peers = new(
             new PeerLimits { SilenceTimeoutMs = 1000 },
             new PeerSockets(new PeerCounterCollector()),
@@ -49,28 +50,28 @@ public sealed class ForeignNodeFinderTests
             Advertise = "http://n1",
             PeerAdvertise = "n1:1",
         };
-        ForeignNodeFinder finder = new(
+        NodeIdentity identity = new(Own, new NodeId(1), "n1", BootstrapPhase.Formed, MembersWith("n3"));
+        StoredLineage lineage = new(identity, _ => { });
+        PeerProber prober = new(
             settings,
-            new NodeIdentity(Own, new NodeId(1), "n1", BootstrapPhase.Formed, MembersWith("n3")),
-            ReadMembers,
-            _ => { },
+            new PeerIdentity(Own, identity.Node, "n1", "http://n1", "n1:1"),
             new BootstrapEnvironment(network, peers, supervisor, () => 0),
-            NullLogger.Instance
-        );
+            CancellationToken.None
+        )
+        {
+            Members = () => identity.InitialMembers,
+        };
+        StartCheck check = new(prober, lineage, () => { }, NullLogger.Instance);
 
-        Assert.Equal(mayStart, await finder.MayStartAsync());
+        bool mayRun = await check.WaitToRecoverAsync(() => Read("Log")) && await check.WaitToRunAsync(Read("Recovery"));
 
-        Assert.Equal(mayStart ? Standing.Serving : Standing.Superseded, finder.Standing);
+        Assert.Equal(mayStart, mayRun);
+        Assert.Equal(mayStart ? Standing.Serving : Standing.Superseded, lineage.Standing);
         Assert.Equal(expectedSources, string.Join(' ', sources));
 
-        Configuration ReadMembers(MemberSource source)
+        Configuration Read(string source)
         {
             sources.Add(source);
-            if (source == MemberSource.Snapshot)
-            {
-                return MembersWith("n3");
-            }
-
             network.Successor = successorAfterReading;
             return MembersWith("n4");
         }

@@ -1,12 +1,12 @@
 using DotNext.Threading;
 
-namespace RaftStore.Node.Runtime;
+namespace RaftStore.Node;
 
 /// <summary>
 /// Wakes the tasks that wait for a change of the node's status or view. They resume on the thread pool or on their own
 /// <see cref="SynchronizationContext"/>, never on the event loop. Thread-safe.
 /// </summary>
-internal sealed class ChangeSignal(TimeProvider time)
+public sealed class ChangeSignal(TimeProvider time)
 {
     /// <summary>
     /// The pause after each check of a background waiter, in milliseconds. A busy node changes thousands of times a
@@ -22,12 +22,12 @@ internal sealed class ChangeSignal(TimeProvider time)
     /// <summary>Ends all current and future waits.</summary>
     public void Close() => _tracker.TryComplete();
 
-    /// <inheritdoc cref="Replica.WaitUntilAsync"/>
+    /// <inheritdoc cref="Runtime.Replica.WaitUntilAsync"/>
     public async Task<bool> WaitUntilAsync(
         Func<bool> condition,
-        int timeoutMs,
-        bool isBackground,
-        CancellationToken cancellationToken
+        int timeoutMs = System.Threading.Timeout.Infinite,
+        bool isBackground = false,
+        CancellationToken cancellationToken = default
     )
     {
         using CancellationTokenSource timeout = new(TimeSpan.FromMilliseconds(timeoutMs), time);
