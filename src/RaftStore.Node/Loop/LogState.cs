@@ -30,6 +30,9 @@ internal sealed class LogState
     // The space that the log has preallocated and not filled yet, including the reserve.
     private long _preallocatedBytes;
 
+    // The cost of the batches that a follower has accepted in this iteration, and has not passed to Write yet.
+    private long _acceptedBytes;
+
     // See RecordShortfall; 0 while the log has space.
     private long _shortfallBytes;
 
@@ -101,21 +104,23 @@ internal sealed class LogState
     public int CountThatFits(ImmutableArray<EntryBatch> batches)
     {
         int count = 0;
-        for (long cost = 0; count < batches.Length; count++)
+        for (; count < batches.Length; count++)
         {
-            cost += CostOf(batches[count].LengthBytes);
+            long cost = _acceptedBytes + CostOf(batches[count].LengthBytes);
 
             // CostOf is a pessimistic estimate. If it also applied to a write that is alone, a large batch could be
             // refused although the log has space for it.
-            bool isOnlyWrite = count == 0 && IsIdle;
+            bool isOnlyWrite = _acceptedBytes == 0 && IsIdle;
             long neededBytes = isOnlyWrite ? batches[0].LengthBytes : cost;
             if (!FitsAbove(_reserveBytes / 4, neededBytes))
             {
                 break;
             }
+
+            _acceptedBytes = cost;
         }
 
-        if (count == 0 && IsIdle)
+        if (_acceptedBytes == 0 && IsIdle)
         {
             RecordShortfall(CostOf(batches[0].LengthBytes));
         }
@@ -149,6 +154,7 @@ internal sealed class LogState
 
         _pending.Enqueue((request.Token, bytes));
         PendingBytes += bytes;
+        _acceptedBytes = 0;
         _newest = request.Token;
         _writer.Enqueue(request);
     }
@@ -184,7 +190,12 @@ internal sealed class LogState
     /// Polls the free space. Each completed log write reports the free space, but no such reports arrive while the node
     /// refuses all writes.
     /// </summary>
-    public void RefreshSpace() => UpdateSpace(_writer.ReservedBytes, _writer.IsPreallocating);
+    public void RefreshSpace()
+    {
+        // The core may have rejected the accepted batches.
+        _acceptedBytes = 0;
+        UpdateSpace(_writer.ReservedBytes, _writer.IsPreallocating);
+    }
 
     /// <summary>
     /// The minimum number of log bytes that could be deleted after a new snapshot. One segment is subtracted from the
