@@ -200,7 +200,7 @@ internal sealed class NodeHost
                 FindObstacle = FindBootstrapObstacle,
             },
             Log,
-            self => Node.Finder?.Describe(self) ?? self
+            self => Node.Finder?.Describe(self, Node.State.IsStray) ?? self
         );
     }
 
@@ -277,7 +277,10 @@ internal sealed class NodeHost
         );
         StatusLogger statusLogger = new(driver, Node.Clock, _settings, Log, _removals.OnRemoved);
         finder.Enter(driver);
-        Node.Running = new RunningNode(identity, driver, Node.Clock.NowMs, statusLogger.Timeline);
+        Node.Running = new RunningNode(identity, driver, Node.Clock.NowMs, statusLogger.Timeline)
+        {
+            IsStray = ForeignNodes.IsStray(_settings, identity),
+        };
         Node.Phase = NodePhase.CatchingUp;
         _bootstrapper.Enter(driver.Transport);
         driver.Start(_removals.OnRemoved);

@@ -54,7 +54,7 @@ internal readonly record struct NodeState
     /// </summary>
     public bool MayLackUsers { get; init; }
 
-    /// <inheritdoc cref="ForeignNodes.IsStray"/>
+    /// <inheritdoc cref="RunningNode.IsStray"/>
     public bool IsStray { get; init; }
 
     /// <summary>
@@ -97,9 +97,9 @@ internal readonly record struct NodeState
             IsReadReplica = isReadReplica,
             IsNewReadReplica = isNew,
             MayLackUsers = !node.HasCaughtUp && !KnowsUsers(),
-            IsStray = ForeignNodes.IsStray(settings, identity, status.Configuration),
+            IsStray = running.IsStray,
             IsOutnumbered = node.ForeignNodes.IsOutnumbering && status.Configuration.IsSoleVoter(status.Id),
-            IsOverdue = node.Finder!.Deadline.HasPassed,
+            IsOverdue = node.Finder!.MustAsk,
         };
 
         // Data without any account was never protected, so a node that is alone serves it. A learner never campaigns,

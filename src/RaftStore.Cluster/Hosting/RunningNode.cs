@@ -1,4 +1,5 @@
 using RaftStore.Cluster.Settings;
+using RaftStore.Cluster.Successors;
 using RaftStore.Cluster.Transport;
 using RaftStore.Node;
 using RaftStore.Node.Runtime;
@@ -19,6 +20,13 @@ internal sealed record RunningNode(
     private volatile MembersView? _members;
 
     public Replica Replica { get; } = Driver.Replica;
+
+    /// <summary>True for a <see cref="ForeignNodes.IsStray"/> directory, until it has a second voter.</summary>
+    public bool IsStray
+    {
+        get => field && (field = Replica.Status.Configuration.IsSoleVoter(Identity.Node));
+        init;
+    }
 
     public IMemberTransport Transport => Driver.Transport;
 

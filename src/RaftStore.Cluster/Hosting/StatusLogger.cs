@@ -73,8 +73,6 @@ internal sealed class StatusLogger
                 _seen.AppliedIndex
             );
         }
-
-        ReportIfRemoved();
     }
 
     /// <summary>The logged elections and membership changes.</summary>
@@ -91,15 +89,6 @@ internal sealed class StatusLogger
         }
     }
 
-    private void ReportIfRemoved()
-    {
-        if (_seen.IsRemoved)
-        {
-            bool isEviction = _seen.AppliedConfiguration.Evicted.Contains(_seen.Id);
-            _onRemoved(new Removal($"according to an entry up to {_seen.AppliedIndex} of its own log", isEviction));
-        }
-    }
-
     /// <summary>Logs what has changed since the last call.</summary>
     /// <returns>True if a message is held back, and may become due without any further change.</returns>
     private bool LogChanges()
@@ -108,7 +97,12 @@ internal sealed class StatusLogger
         _seen = _replica.Status;
 
         // This comes first, so that no failure below can hide it.
-        ReportIfRemoved();
+        if (_seen.IsRemoved)
+        {
+            bool isEviction = _seen.AppliedConfiguration.Evicted.Contains(_seen.Id);
+            _onRemoved(new Removal($"according to an entry up to {_seen.AppliedIndex} of its own log", isEviction));
+        }
+
         if (!ReferenceEquals(before, _seen))
         {
             NoteChanges(before, _seen);

@@ -30,6 +30,7 @@ internal sealed class ForeignNodeFinder : IDisposable
     private volatile ForeignNodes _found = ForeignNodes.None;
     private volatile IReplicaDriver? _running;
     private volatile bool _hasHadLeader;
+    private long _askedTerm;
 
     /// <summary>Until then, a node that has just begun to run is connecting to its peers, and is not cut off.</summary>
     private long _connectedByMs = long.MaxValue;
@@ -53,7 +54,7 @@ internal sealed class ForeignNodeFinder : IDisposable
             prober.NowMs >= Volatile.Read(ref _connectedByMs) && !HasLeader && !ReachesMajority()
         );
         TimeSpan period = TimeSpan.FromMilliseconds(PeerProber.RetryMs);
-        _timer = environment.Supervisor.StartTimer(Job.Discovery, () => Deadline.Extend(), period, period);
+        _timer = environment.Supervisor.StartTimer(Job.Startup, () => Deadline.Extend(), period, period);
     }
 
     public PeerProber Prober { get; }
@@ -65,6 +66,13 @@ internal sealed class ForeignNodeFinder : IDisposable
     /// <summary>The result of the last round.</summary>
     public ForeignNodes Found => _found;
 
+    /// <summary>The learners of a sole voter also ask in each term, as it may have restarted as a stray.</summary>
+    public bool MustAsk =>
+        Deadline.HasPassed
+        || (Members.Voters is [var sole] && sole.Id != Self.Id && Term != Volatile.Read(ref _askedTerm));
+
+    private long Term => _running?.Replica.Status.Term ?? 0;
+
     private PeerIdentity Self => Prober.Self;
 
     private Configuration Members => Prober.Members();
@@ -75,7 +83,7 @@ internal sealed class ForeignNodeFinder : IDisposable
     {
         get
         {
-            if (Deadline.HasPassed || !(HasLeader || _hasHadLeader))
+            if (MustAsk || !(HasLeader || _hasHadLeader))
             {
                 return QuorumState.Missing;
             }
@@ -85,11 +93,11 @@ internal sealed class ForeignNodeFinder : IDisposable
     }
 
     /// <summary>Adds what <see cref="Succession"/> needs to this node's response to a probe.</summary>
-    public PeerInfo Describe(PeerInfo self) =>
+    public PeerInfo Describe(PeerInfo self, bool isStray) =>
         self with
         {
             Lineage = Lineage.Value,
-            HasQuorum = Quorum == QuorumState.Present,
+            HasQuorum = Quorum == QuorumState.Present && !isStray,
             Voters = Members.IsVoter(Self.Id) ? Members.Voters.Length : 0,
             Evicted = Members.Evicted,
         };
@@ -101,11 +109,11 @@ internal sealed class ForeignNodeFinder : IDisposable
         Prober.Members = () => running.Replica.Status.AppliedConfiguration;
         Volatile.Write(ref _connectedByMs, Prober.NowMs + PeerProber.RetryMs);
 
-        // A node that is its own quorum cannot know that it is in the right cluster before its first round. Any other
-        // node acknowledges nothing until it has peers of its own cluster.
+        // A node that is its own quorum cannot know that it is in the right cluster before its first round. A read
+        // replica has not asked the other replicas.
         bool expectsPeers =
             _settings.InitialMembers.Length > 1 || _settings.Discover is not null || !_settings.Join.IsEmpty;
-        Deadline.Extend(interrupts: expectsPeers && Members.IsSoleVoter(Self.Id));
+        Deadline.Extend(interrupts: Self.IsReadReplica || (expectsPeers && Members.IsSoleVoter(Self.Id)));
     }
 
     /// <summary>Probes in rounds, until the node is superseded. Call <see cref="Enter"/> first.</summary>
@@ -123,18 +131,20 @@ internal sealed class ForeignNodeFinder : IDisposable
         {
             // A round that begins without a leader may still be cut off, so it cannot restore the deadline.
             long round = Deadline.Extend();
+            long term = Term;
             bool hadLeader = HasLeader || Members.IsSoleVoter(Self.Id);
-            if (!hadLeader || Deadline.HasPassed || Prober.NowMs >= dueMs)
+            if (!hadLeader || MustAsk || Prober.NowMs >= dueMs)
             {
                 if (await FindAsync(onEvicted) is not { } probes)
                 {
                     continue;
                 }
 
-                // A read replica does not probe the other replicas, so a voter that has done so must vouch for it.
-                if (hadLeader && (!Self.IsReadReplica || Prober.HasPeerWithQuorum(probes)))
+                // A learner needs the word of a node that serves. A read replica does not even probe the others.
+                if (hadLeader && (Members.IsVoter(Self.Id) || Prober.HasPeerWithQuorum(probes)))
                 {
                     Deadline.Renew(round);
+                    Volatile.Write(ref _askedTerm, term);
                 }
 
                 dueMs = Prober.NowMs + IntervalMs;

@@ -14,8 +14,8 @@ internal sealed record ForeignNodes(ImmutableArray<ProbedNode> Nodes, bool IsOut
 {
     /// <summary>What a stray node tells its operator.</summary>
     public const string StrayAdvice =
-        "its data directory formed a cluster alone, but its flags name other nodes, and none of them has joined it. Its data is untouched. "
-        + "To join their cluster, stop it, and move the directory away. To keep its own, start it without --cluster, --join or --discover";
+        "its data directory formed a cluster alone, but its flags name other nodes, and none of them has joined it. "
+        + "To join their cluster, stop it, and move the directory away. To serve its own data, start it without --cluster, --join or --discover";
 
     /// <summary>No other cluster was found.</summary>
     public static ForeignNodes None { get; } = new([], IsOutnumbering: false);
@@ -34,12 +34,13 @@ internal sealed record ForeignNodes(ImmutableArray<ProbedNode> Nodes, bool IsOut
     }
 
     /// <summary>
-    /// True if a directory formed a cluster alone, and has had no other member than its present read replicas, although
-    /// the flags name a larger cluster. A recovered or restored directory begins alone on purpose.
+    /// True if a directory formed a cluster alone, although the flags name other nodes. A recovered or restored
+    /// directory begins alone on purpose.
     /// </summary>
-    /// <param name="members">The members as of the last entry.</param>
-    public static bool IsStray(ServerSettings settings, NodeIdentity identity, Configuration members) =>
+    public static bool IsStray(ServerSettings settings, NodeIdentity identity) =>
         identity is { InitialMembers.Members.Length: 1, Lineage.FormerAddresses: [] }
-        && (settings.InitialMembers.Length > 1 || !settings.Join.IsEmpty || settings.BootstrapExpect > 1)
-        && members.NextId.Value == 2 + members.Members.Count(member => member.IsReadReplica);
+        && settings
+            is { InitialMembers.Length: > 1 }
+                or { Join.IsEmpty: false }
+                or { Discover: not null, BootstrapExpect: not 1 };
 }

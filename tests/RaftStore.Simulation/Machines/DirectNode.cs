@@ -77,6 +77,10 @@ internal sealed class DirectNode(SimulatedWorld world, SimulatedMachine machine,
         }
     }
 
+    private bool WasRemovedAsReplica =>
+        world.Membership.IsReadReplica(Name)
+        && world.Invariants.CommittedConfiguration.Configuration.WasRemoved(Machine.Id);
+
     /// <summary>Starts the process, unless it is running or the machine belongs to the cluster.</summary>
     public void Start()
     {
@@ -233,6 +237,10 @@ internal sealed class DirectNode(SimulatedWorld world, SimulatedMachine machine,
     {
         switch (failure)
         {
+            case DataDirectoryException when IsOver && !Machine.IsDamaged && WasRemovedAsReplica:
+                // It lost power after it had begun to erase its directory.
+                Machine.Leave();
+                return true;
             case not null when IsOver:
                 return world.Disks.OnFailed(Machine, failure);
             case SimulatedPowerCutException:

@@ -319,7 +319,7 @@ internal sealed class SimulatedMachine
     public void Leave()
     {
         HasLeft = true;
-        IsWiped = Directory.Identity is null;
+        IsWiped = Process!.Node.DataDirectory?.Identity is null;
         _world.Coverage.Hit("removed node stopped");
         Kill("exit code 0: removed");
     }

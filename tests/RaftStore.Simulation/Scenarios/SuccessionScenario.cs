@@ -68,7 +68,7 @@ internal sealed class SuccessionScenario
         _world.RunFor(FaultyMs);
         AwaitServing(Nodes);
 
-        // A sole voter's successor comes from one of its read replicas.
+        // A sole voter's successor comes from one of its read replicas. The others do not probe that one.
         bool isSole = _world.Profile.Machines == 1;
         DeployedNode survivor = Nodes[isSole ? 1 : _random.Below(Nodes.Count)];
         DeployedNode[] others = [.. Nodes.Where(node => node != survivor)];
@@ -110,7 +110,11 @@ internal sealed class SuccessionScenario
             _cluster.Deploy();
         }
 
-        for (int replicas = _world.Profile.Machines == 1 ? 2 : _random.Below(2); replicas > 0; replicas--)
+        for (
+            int replicas = _world.Profile.Machines == 1 ? 2 + _random.Below(2) : _random.Below(2);
+            replicas > 0;
+            replicas--
+        )
         {
             AwaitServing(Nodes);
             _cluster.AddReadReplica();
@@ -125,13 +129,25 @@ internal sealed class SuccessionScenario
         stray.IsAlone = true;
         stray.Launch();
         AwaitServing([stray]);
+        if (_random.OneIn(2))
+        {
+            _cluster.AddReadReplica();
+            AwaitServing([stray, Nodes[^1]]);
+        }
+
         stray.IsAlone = false;
         stray.Group = _cluster.Originals;
+        long term = stray.Process!.Node.Status.Term;
         stray.Restart("it gets the flags of a cluster");
+
+        // A read replica learns of the restart with the next term.
         _rules.Forbids = process =>
-            process.Node.StatusOrNull is { Configuration.Members.Length: 1 } ? "it has formed a cluster alone" : null;
+            (process.Machine == stray.Machine || process.Node.StatusOrNull?.Term > term)
+            && !Nodes.Any(node => node.Machine.Replica?.Status.Configuration.Voters.Length > 1)
+                ? "its voter has formed a cluster alone"
+                : null;
         _world.RunFor(_random.Between(3_000, RoundMs));
-        foreach (DeployedNode node in Nodes.Skip(1))
+        foreach (DeployedNode node in _cluster.Originals.Skip(1))
         {
             node.Group = _cluster.Originals;
             node.StartAfter(_random.Between(1, 1_000_000));
@@ -172,7 +188,7 @@ internal sealed class SuccessionScenario
             _world.RunFor(_random.Below(100));
         }
 
-        bool areAllFrozen = _random.OneIn(2);
+        bool areAllFrozen = _random.OneIn(3);
         Action[] returns = [.. others.Select(node => Strike(node, areAllFrozen ? 0 : _random.Below(3)))];
         survivor.Stop("its operator gives the cluster up");
         Replace(survivor);

@@ -116,7 +116,8 @@ internal sealed class EtcdEndpoints(
             "/kv/lease/leases"
         );
 
-        etcd.Unary(EtcdMethods.MemberList, RequiredPermission.Authenticated, members.ListAsync, "/cluster/member/list");
+        etcd.Unary(EtcdMethods.MemberList, RequiredPermission.Authenticated, members.ListAsync, "/cluster/member/list")
+            .Needs(RequestKind.ClusterStatus);
         etcd.Unary(EtcdMethods.MemberAdd, RequiredPermission.Members, members.AddAsync, "/cluster/member/add");
         etcd.Unary(EtcdMethods.MemberRemove, RequiredPermission.Members, members.RemoveAsync, "/cluster/member/remove");
         etcd.Unary(EtcdMethods.MemberUpdate, RequiredPermission.Members, members.UpdateAsync, "/cluster/member/update");
