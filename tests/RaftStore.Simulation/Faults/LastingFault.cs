@@ -65,6 +65,15 @@ internal sealed class LastingFault(SimulatedWorld world, LargeFrameFault largeFr
             : $"{machine.Id} {replica.Core.Role}, log up to {replica.Core.LastEntry}, commit {replica.Core.CommitIndex}, history of {view.HistoryBytes} bytes "
                 + $"from revision {view.CompactedRevision}{(replica.Status.HasLogSpace ? "" : $", log full {replica.Status.DiskShortage}")}";
 
+    /// <summary>A file system frees a deleted snapshot within seconds, even if nobody syncs its directory.</summary>
+    private static void CommitJournals(SimulatedMachine[] machines)
+    {
+        foreach (SimulatedMachine machine in machines.Where(one => one.Replica?.Status.DiskShortage is not null))
+        {
+            machine.Disk.SyncDirectory(machine.SnapshotPath);
+        }
+    }
+
     /// <summary>True if the machine's key file begins with a key that its running process does not use yet.</summary>
     private static bool HasNewDataKey(SimulatedMachine machine) =>
         machine.IsUp && machine.Disk.Keys.Current != machine.Directory.Keys.Current;
@@ -221,11 +230,11 @@ internal sealed class LastingFault(SimulatedWorld world, LargeFrameFault largeFr
             ];
             string key = $"lasting{_random.Below(Keys)}";
             int attempts = 0;
-            if (
-                !cluster.Retry(limitMs, () =>
-                    cluster.TryPut(machines[(place + attempts++) % machines.Length], key, value)
-                )
-            )
+            if (!cluster.Retry(limitMs, () =>
+                {
+                    CommitJournals(machines);
+                    return cluster.TryPut(machines[(place + attempts++) % machines.Length], key, value);
+                }))
             {
                 return false;
             }
