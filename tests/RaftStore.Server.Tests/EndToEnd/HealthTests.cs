@@ -148,7 +148,13 @@ public sealed class HealthTests
 
         cluster.Nodes[0].Start(["env", $"NOTIFY_SOCKET={manager.LocalEndPoint}"]);
 
-        Assert.StartsWith("STATUS=linearizable_read: The node has no leader", await ReceiveAsync());
+        // Until it has noticed that it is alone, it refuses stale reads too.
+        string status;
+        do
+        {
+            status = await ReceiveAsync();
+        } while (status.StartsWith("STATUS=serializable_read"));
+        Assert.StartsWith("STATUS=linearizable_read: The node has no leader", status);
         await new HealthViews("linearizable_read", OutOfService, InProcessKvctl.RunAsync).FailAsync(
             cluster,
             cluster.Nodes[0]

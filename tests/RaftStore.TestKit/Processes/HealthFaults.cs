@@ -297,16 +297,20 @@ public sealed class HealthFaults(ILauncher launcher, HealthViews views)
     {
         using LoopbackCluster cluster = await LoopbackCluster.StartSecuredAsync(launcher, 2);
         TestNode node = cluster.Nodes[0];
-        node.Kill();
-        node.Joins = cluster.Nodes[1].ClientAddress;
         string file = cluster.Certificates!.NodeFile;
-        node.Start([
-            "env",
-            "RAFTSTORE_REJOIN=true",
-            $"RAFTSTORE_PEER_TLS_CERT={file}",
-            $"RAFTSTORE_PEER_TLS_KEY={file}",
-            $"RAFTSTORE_PEER_TLS_CA={cluster.Certificates.CaFile}",
-        ]);
+        foreach (TestNode member in cluster.Nodes)
+        {
+            member.Kill();
+            member.Joins = node.ClientAddress;
+            member.Start([
+                "env",
+                $"RAFTSTORE_REJOIN={(member == node ? "true" : "false")}",
+                $"RAFTSTORE_PEER_TLS_CERT={file}",
+                $"RAFTSTORE_PEER_TLS_KEY={file}",
+                $"RAFTSTORE_PEER_TLS_CA={cluster.Certificates.CaFile}",
+            ]);
+        }
+
         await views.FailAsync(cluster, node);
 
         await SucceedAsync(cluster, node, HttpMethod.Put, "/v1/auth/users/node", """{"roles":["root"]}""");
