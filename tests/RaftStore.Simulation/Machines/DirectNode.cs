@@ -31,6 +31,9 @@ internal sealed class DirectNode(SimulatedWorld world, SimulatedMachine machine,
 
     private readonly RandomStream _random = new(world.Seed, $"seeker {machine.Number}");
 
+    /// <summary>The last incarnation that has chosen initial members.</summary>
+    private int _bootstrapping;
+
     public SimulatedMachine Machine { get; private set; } = machine;
 
     public string Name => Machine.Name;
@@ -98,8 +101,7 @@ internal sealed class DirectNode(SimulatedWorld world, SimulatedMachine machine,
     /// <summary>Cuts the power.</summary>
     public void PowerCut()
     {
-        bool isBootstrapping = Machine.Process?.Acceptor?.Bootstrap is not null;
-        world.Coverage.Hit("initial member lost power during bootstrap", isBootstrapping ? 1 : 0);
+        world.Coverage.Hit("initial member lost power during bootstrap", _bootstrapping == Incarnation ? 1 : 0);
         Machine.PowerCut();
     }
 
@@ -201,6 +203,7 @@ internal sealed class DirectNode(SimulatedWorld world, SimulatedMachine machine,
         switch (name)
         {
             case nameof(DiscoveryLog.Bootstrapping) when !Joins:
+                _bootstrapping = Incarnation;
                 discovery!.OnMembersChosen(this);
                 break;
             case nameof(BootstrapLog.IdentityWritten):
