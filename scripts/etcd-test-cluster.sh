@@ -96,7 +96,7 @@ reset)
     experimental-snapshot-catchup-entries=*) flags+=(--log-retention-size 0) ;;
     experimental-watch-progress-notify-interval=*) flags+=(--etcd-progress-interval "${setting#*=}") ;;
     # RaftStore is like this anyway: it accepts pings at any rate.
-    grpc-keepalive-min-time=* | max-txn-ops=128) ;;
+    grpc-keepalive-min-time=* | max-txn-ops=16384) ;;
     *) exit 3 ;;
     esac
   done

@@ -56,6 +56,11 @@ round() {
     {"txn":{"success":[{"get":{"prefix":"plain/","limit":3}}]}}]}' "Idempotency-Key: txn-$1"
   call root POST /v3/kv/put '{"key":"dHhuL2E=","ignore_value":true}'
 
+  # A release with more operations than version 19 allows. Its guard holds only the first time.
+  revision=$(call root GET /v1/status | field revision)
+  call root POST '/v1/txn#[1-2]' '{"encoding":"utf8","compare":[{"prefix":"release/","target":"unchangedSince","op":"=","value":'"$revision"'}],
+    "success":['"$(seq -s , -f '{"put":{"key":"release/%g","value":"v"}}' 200)"']}'
+
   # A delete that the meter refuses.
   call root PATCH /v1/cluster/settings '{"requestCostMax":10}'
   call root DELETE "/v1/kv?prefix=plain/"

@@ -22,7 +22,11 @@ public sealed record ProblemResponse(
     string? Leader = null,
     string? Outcome = null,
     string? Owner = null
-);
+)
+{
+    /// <summary>For <c>result-forgotten</c>: the store's revision after the write, unless a comparison failed.</summary>
+    public long? Revision { get; init; }
+}
 
 /// <summary>
 /// The last line of an <c>application/x-ndjson</c> response, if the request failed after the status code was sent.

@@ -4,8 +4,7 @@ using System.Text.Json.Serialization;
 namespace RaftStore.Contracts;
 
 /// <summary>
-/// The body of <c>POST /v1/txn</c>. The limits are 128 operations per branch, and 512 comparisons and operations in
-/// total.
+/// The body of <c>POST /v1/txn</c>. The limits are 16,384 comparisons, and as many operations per branch.
 /// </summary>
 /// <param name="Compare">Conditions on the state before the transaction.</param>
 /// <param name="Success">The operations to run if all conditions hold.</param>
@@ -49,7 +48,7 @@ public abstract record KeySelector
 /// </summary>
 /// <param name="Target">
 /// The field to compare: <c>version</c>, <c>createRevision</c>, <c>modRevision</c>, <c>value</c>, <c>lease</c> or
-/// <c>exists</c>.
+/// <c>exists</c>. With <c>unchangedSince</c> and <c>=</c>, no key may have been put or deleted after a revision.
 /// </param>
 /// <param name="Op">The operator: <c>=</c>, <c>!=</c>, <c>&lt;</c> or <c>&gt;</c>.</param>
 /// <param name="Value">

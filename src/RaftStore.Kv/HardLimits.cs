@@ -15,10 +15,10 @@ public static class HardLimits
     /// <summary>
     /// Maximum encoded bytes of the items in one result. The limit is large enough for one item of the maximum size. A
     /// result with this many bytes of items can still be forwarded in one peer frame, even with
-    /// <see cref="MaxPlainOperations"/> operations.
+    /// the headers of <see cref="FreeResultHeaders"/> operations.
     /// </summary>
     public const int MaxResultBytes = MaxValueBytes + (16 << 10);
 
-    /// <summary>Maximum total comparisons and operations of a transaction in the HTTP API.</summary>
-    public const int MaxPlainOperations = 512;
+    /// <summary>So many operations' headers do not count towards <see cref="MaxResultBytes"/>.</summary>
+    internal const int FreeResultHeaders = 512;
 }

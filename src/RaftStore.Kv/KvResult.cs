@@ -168,7 +168,7 @@ public readonly record struct KvResult(
     /// The longest encoded result, in bytes: its items, and a header for each operation. A result above this size is
     /// not sent to another node.
     /// </summary>
-    public const int MaxBytes = HardLimits.MaxResultBytes + ((HardLimits.MaxPlainOperations + 1) * HeaderBytes);
+    public const int MaxBytes = HardLimits.MaxResultBytes + ((HardLimits.FreeResultHeaders + 1) * HeaderBytes);
 
     /// <summary>
     /// The maximum nesting depth of a result: 128 levels of transactions, one level for a read, and one level for the

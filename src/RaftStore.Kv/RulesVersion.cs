@@ -22,7 +22,7 @@ public enum RulesVersion
     /// <summary>The version of 1.0.0-rc.2, the oldest that this build runs. Older directories are refused.</summary>
     Oldest = 19,
 
-    /// <summary>The version of 1.0.0. A lock's owner is only a label.</summary>
+    /// <summary>The version of 1.0.0. <c>COMMANDS.md</c> lists what differs.</summary>
     V20 = 20,
 
     /// <summary>The newest version that this build supports.</summary>

@@ -193,6 +193,8 @@ internal static class CoveragePoints
         "state compared with the model",
         "transaction fitted a quota only with its deletes",
         "transaction refused as a whole",
+        "transaction found a change in a range",
+        "transaction found a range unchanged",
         "transaction took its first branch",
         "transaction took its second branch",
     ];

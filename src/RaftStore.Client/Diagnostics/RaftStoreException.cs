@@ -82,6 +82,12 @@ public sealed class RaftStoreException(
     /// <summary>The leader's name in the last response; null if unknown.</summary>
     public string? Leader { get; init; }
 
+    /// <summary>
+    /// For <see cref="RaftStoreErrorCode.ResultForgotten"/>, the store's revision after the write. Null for other
+    /// errors, and if a condition of the transaction did not hold.
+    /// </summary>
+    public long? Revision { get; init; }
+
     /// <summary>The endpoint of the last response or connection failure.</summary>
     public Uri? Endpoint { get; init; }
 

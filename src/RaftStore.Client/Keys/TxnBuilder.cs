@@ -9,8 +9,8 @@ namespace RaftStore.Client;
 /// conditions see the state before the transaction.
 /// </summary>
 /// <remarks>
-/// Not thread-safe. A transaction has at most 128 conditions and 128 operations per branch, and writes each key at most
-/// once.
+/// Not thread-safe. A transaction has at most 16,384 conditions and as many operations per branch, and writes each key
+/// at most once.
 /// </remarks>
 /// <example><c>await store.Txn().IfValue("stock", "1").Put("stock", "0").Put("orders/7",
 /// "sold").Else().Get("stock").CommitAsync();</c></example>
@@ -108,6 +108,13 @@ public sealed class TxnBuilder
     /// </summary>
     public TxnBuilder IfValue<T>(ByteSequence key, T value) =>
         IfValue(key, RaftStoreSerializer.Of(_client).Serialize(value), TxnOperator.Equal);
+
+    /// <summary>
+    /// Requires that no key of the range was added, changed or deleted after a revision. This is false if the history
+    /// no longer has that revision.
+    /// </summary>
+    public TxnBuilder IfUnchangedSince(KeyRange range, long revision) =>
+        If(range, "unchangedSince", TxnOperator.Equal, revision, ApiJson.Default.Int64);
 
     /// <summary>Requires that the key has this lease; 0 means that it has none.</summary>
     public TxnBuilder IfLease(ByteSequence key, long lease) =>

@@ -184,6 +184,7 @@ internal sealed class ApiResponse(ClientCall call, NodeEndpoint node, HttpRespon
             AwaitsCredentials = call.AwaitsCredentials,
             Detail = OtherCluster ?? Problem.Detail ?? Problem.Title,
             Leader = Problem.Leader ?? Header("RaftStore-Leader"),
+            Revision = Problem.Revision,
             Endpoint = Endpoint,
             Attempts = call.Attempts,
         };

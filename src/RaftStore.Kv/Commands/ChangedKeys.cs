@@ -1,162 +1,97 @@
-using System.Runtime.InteropServices;
-
 namespace RaftStore.Kv.Commands;
 
 /// <summary>
-/// The keys that a transaction changes. In the HTTP API, a transaction must not put a key twice, or both put and delete
-/// it. Deletes may overlap each other. The two branches may change the same key, because only one branch is executed.
+/// The keys that a transaction may change. In the HTTP API, a transaction must not put a key twice, or both put and
+/// delete it. Deletes may overlap each other. The two branches may change the same key, because only one is executed.
 /// </summary>
-internal sealed class ChangedKeys(int expectedPuts)
+internal sealed class ChangedKeys
 {
     /// <summary>How much of a key an error message quotes.</summary>
     private const int MaxQuotedBytes = 100;
 
-    private readonly List<(ReadOnlyMemory<byte> Key, TransactionBranchNode Branch)> _puts = new(expectedPuts);
-    private readonly List<(KvRange Range, TransactionBranchNode Branch)> _deletes = [];
+    private readonly SortedSet<ReadOnlyMemory<byte>> _puts = new(KeyOrder.Instance);
+    private readonly List<KvRange> _deletes = [];
 
-    /// <summary>
-    /// Returns the error, or null. The check takes O(n log n) time for n operations, unless many of them use the same
-    /// key.
-    /// </summary>
-    internal static string? Check(TransactionPlan plan)
-    {
-        ChangedKeys keys = new(plan.Success.Length + plan.Failure.Length);
-        keys.Add(plan, parent: null);
-        return keys.FindConflict() is { } key
-            ? $"a transaction changes the key '{Encoding.UTF8.GetString(key.Span[..Math.Min(key.Length, MaxQuotedBytes)])}' twice"
+    /// <summary>The first key that was found to change twice.</summary>
+    private byte[]? _conflict;
+
+    /// <summary>Returns the error, or null. Each level of nesting takes O(n log n) time for n operations.</summary>
+    internal static string? Check(TransactionPlan plan) =>
+        Of(plan)._conflict is { } key
+            ? $"a transaction changes the key '{Encoding.UTF8.GetString(key, 0, Math.Min(key.Length, MaxQuotedBytes))}' twice"
             : null;
+
+    private static ChangedKeys Of(TransactionPlan plan)
+    {
+        ChangedKeys either = Of(plan.Success);
+        ChangedKeys failure = Of(plan.Failure);
+        either._puts.UnionWith(failure._puts);
+        either._deletes.AddRange(failure._deletes);
+        either._conflict ??= failure._conflict;
+        return either;
     }
 
-    /// <summary>
-    /// A fast path for the usual case: keys with distinct hashes are distinct, so no sorting is needed.
-    /// </summary>
-    private static bool HaveDistinctHashes(ReadOnlySpan<(ReadOnlyMemory<byte> Key, TransactionBranchNode Branch)> puts)
+    private static ChangedKeys Of(PlannedOperation[] branch)
     {
-        Span<ulong> hashes = stackalloc ulong[puts.Length];
-        for (int i = 0; i < puts.Length; i++)
-        {
-            hashes[i] = unchecked((ulong)Hash128.Of(puts[i].Key.Span));
-            if (hashes[..i].Contains(hashes[i]))
-            {
-                return false;
-            }
-        }
-
-        return true;
-    }
-
-    private void Add(TransactionPlan plan, TransactionBranchNode? parent)
-    {
-        Add(plan.Success, new TransactionBranchNode(plan, parent));
-        Add(plan.Failure, new TransactionBranchNode(plan, parent));
-    }
-
-    private void Add(PlannedOperation[] operations, TransactionBranchNode branch)
-    {
-        foreach ((ReadOnlyMemory<byte> command, TransactionPlan? nested) in operations)
+        ChangedKeys keys = new();
+        List<ChangedKeys> transactions = [];
+        foreach ((ReadOnlyMemory<byte> command, TransactionPlan? nested) in branch)
         {
             if (nested is not null)
             {
-                Add(nested, branch);
+                transactions.Add(Of(nested));
+                keys.AddPuts([.. transactions[^1]._puts]);
             }
             else if (command.Span[0] == PutCommand.Kind)
             {
-                _puts.Add((PutCommand.KeyOf(command), branch));
+                keys.AddPuts(PutCommand.KeyOf(command));
             }
             else if (CommandLayout.TryRead(command.Span, out DeleteCommand delete))
             {
-                _deletes.Add((KvRange.Only(delete.Key.ToArray()), branch));
+                keys._deletes.Add(KvRange.Only(delete.Key.ToArray()));
             }
             else if (CommandLayout.TryRead(command.Span, out DeleteRangeCommand deleteRange))
             {
-                _deletes.Add((deleteRange.Range, branch));
+                keys._deletes.Add(deleteRange.Range);
             }
+        }
+
+        keys.CheckDeletes(keys._deletes);
+        foreach (ChangedKeys nested in transactions)
+        {
+            // Its deletes have been checked against its own puts, branch by branch.
+            keys._puts.ExceptWith(nested._puts);
+            keys.CheckDeletes(nested._deletes);
+            keys._puts.UnionWith(nested._puts);
+            keys._deletes.AddRange(nested._deletes);
+            keys._conflict ??= nested._conflict;
+        }
+
+        return keys;
+    }
+
+    private void AddPuts(params ReadOnlySpan<ReadOnlyMemory<byte>> keys)
+    {
+        foreach (ReadOnlyMemory<byte> key in keys)
+        {
+            _conflict ??= _puts.Add(key) ? null : key.ToArray();
         }
     }
 
-    private ReadOnlyMemory<byte>? FindConflict()
+    private void CheckDeletes(List<KvRange> ranges)
     {
-        Span<(ReadOnlyMemory<byte> Key, TransactionBranchNode Branch)> puts = CollectionsMarshal.AsSpan(_puts);
-        if (_deletes.Count == 0 && HaveDistinctHashes(puts))
+        foreach (KvRange range in ranges)
         {
-            return null;
-        }
-
-        // Once sorted, equal keys are adjacent, and each delete can find its keys by a binary search.
-        puts.Sort(static (left, right) => left.Key.Span.SequenceCompareTo(right.Key.Span));
-        for (int i = 0; i < puts.Length; i++)
-        {
-            for (
-                int other = i + 1;
-                other < puts.Length && puts[other].Key.Span.SequenceEqual(puts[i].Key.Span);
-                other++
+            // If the range contains any put, it contains the first put at or after its start.
+            if (
+                _puts.Count > 0
+                && KeyOrder.Instance.Compare(range.Start, _puts.Max) <= 0
+                && _puts.GetViewBetween(range.Start, _puts.Max).Min is var first
+                && range.Contains(first.Span)
             )
             {
-                if (!puts[i].Branch.Excludes(puts[other].Branch))
-                {
-                    return puts[i].Key;
-                }
+                _conflict ??= first.ToArray();
             }
-        }
-
-        foreach ((KvRange range, TransactionBranchNode branch) in _deletes)
-        {
-            // The search never finds a match, so it returns the complement of the insertion point.
-            int first = ~puts.BinarySearch(new RangeStartComparable(range));
-            for (int i = first; i < puts.Length && range.Contains(puts[i].Key.Span); i++)
-            {
-                if (!branch.Excludes(puts[i].Branch))
-                {
-                    return puts[i].Key;
-                }
-            }
-        }
-
-        return null;
-    }
-
-    /// <summary>Makes a binary search find the first key at or after the start of a range.</summary>
-    private readonly struct RangeStartComparable(KvRange range)
-        : IComparable<(ReadOnlyMemory<byte> Key, TransactionBranchNode Branch)>
-    {
-        public int CompareTo((ReadOnlyMemory<byte> Key, TransactionBranchNode Branch) other) =>
-            range.Start.Span.SequenceCompareTo(other.Key.Span) > 0 ? 1 : -1;
-    }
-
-    /// <summary>One of the two branches of a transaction.</summary>
-    private sealed class TransactionBranchNode(TransactionPlan plan, TransactionBranchNode? parent)
-    {
-        private TransactionPlan Plan => plan;
-
-        private TransactionBranchNode? Parent => parent;
-
-        private int Depth { get; } = (parent?.Depth ?? 0) + 1;
-
-        /// <summary>
-        /// True if the two branches are mutually exclusive: on the way up to their common ancestor, they pass through
-        /// the two different branches of one transaction.
-        /// </summary>
-        internal bool Excludes(TransactionBranchNode other)
-        {
-            TransactionBranchNode own = this;
-            while (own != other)
-            {
-                if (ReferenceEquals(own.Plan, other.Plan))
-                {
-                    return true;
-                }
-
-                if (own.Depth > other.Depth)
-                {
-                    own = own.Parent!;
-                }
-                else
-                {
-                    other = other.Parent!;
-                }
-            }
-
-            return false;
         }
     }
 }

@@ -24,6 +24,12 @@ public enum KvCompareTarget : byte
 
     /// <summary>1 if the key exists, else 0.</summary>
     Exists = 5,
+
+    /// <summary>
+    /// Holds if no key was put or deleted after the given revision. It fails if the history does not have that
+    /// revision. The operator must be <see cref="KvCompareOperator.Equal"/>.
+    /// </summary>
+    UnchangedSince = 6,
 }
 
 /// <summary>The operator of a comparison.</summary>
@@ -121,7 +127,8 @@ public readonly record struct KvCompare(
     {
         if (
             source.Length < HeaderBytes
-            || source[0] > (byte)KvCompareTarget.Exists
+            || source[0] > (byte)KvCompareTarget.UnchangedSince
+            || source is [(byte)KvCompareTarget.UnchangedSince, not (byte)KvCompareOperator.Equal, ..]
             || source[1] > (byte)KvCompareOperator.Greater
             || source[2] is not (0 or RangeFlag or RangeFlag | HasEndFlag)
             || source[3] != 0

@@ -26,7 +26,22 @@ public sealed class KvTransaction(IReadOnlyList<KvCompare> compares, KvOperation
     /// Maximum number of comparisons, and of operations per branch. As in etcd, a nested transaction shares this limit
     /// with its parent.
     /// </summary>
-    public const int MaxOperations = 128;
+    public const int MaxOperations = 16_384;
+
+    /// <summary>The comparisons and operations of a transaction whose three lists are full.</summary>
+    public const int MaxParts = 3 * MaxOperations;
+
+    /// <summary>How many levels of nested transactions may have comparisons or operations.</summary>
+    public const int MaxDepth = 128;
+
+    /// <summary><see cref="MaxOperations"/> before <see cref="RulesVersion.V20"/>.</summary>
+    public const int MaxOperationsBeforeV20 = 128;
+
+    /// <summary>
+    /// How many comparisons may be <see cref="KvCompareTarget.UnchangedSince"/>. Each may examine the index leaves at
+    /// both ends of its range. Leaves differ between nodes, so the meter cannot charge for that.
+    /// </summary>
+    internal const int MaxChangeSearches = 32;
 
     internal const byte Kind = 7;
 
@@ -65,9 +80,10 @@ public sealed class KvTransaction(IReadOnlyList<KvCompare> compares, KvOperation
     public int Ranges =>
         compares.Count(compare => compare.Range is not null) + Math.Max(success.Ranges, failure.Ranges);
 
-    /// <summary>The ranges that this transaction and its nested ones compare.</summary>
+    /// <summary>The ranges whose keys this transaction and its nested ones compare one by one.</summary>
     public IEnumerable<KvRange> ComparedRanges =>
         compares
+            .Where(compare => compare.Target != KvCompareTarget.UnchangedSince)
             .Select(compare => compare.Range)
             .OfType<KvRange>()
             .Concat(success.ComparedRanges)
@@ -77,19 +93,23 @@ public sealed class KvTransaction(IReadOnlyList<KvCompare> compares, KvOperation
     public IEnumerable<(ReadOnlyMemory<byte> Key, long Lease)> LeasedKeys =>
         success.FindLeasedKeys().Concat(failure.FindLeasedKeys());
 
+    /// <summary>
+    /// True if a node that knows only older rules would stop at this transaction. It must then not be proposed.
+    /// </summary>
+    public bool NeedsV20 => TransactionCommand.Check(Encode().Span, MaxOperationsBeforeV20, maxSearches: 0) is not null;
+
     internal int EncodedBytes => OperationsAt + success.EncodedBytes + failure.EncodedBytes;
 
     private int OperationsAt => HeaderBytes + compares.Sum(compare => compare.EncodedBytes);
 
     /// <summary>
-    /// Checks that the transaction is plain: it has at most <see cref="HardLimits.MaxPlainOperations"/> parts, and
-    /// changes no key twice. The HTTP API accepts only plain transactions.
+    /// Checks that the transaction is valid and changes no key twice, as the HTTP API requires.
     /// </summary>
     /// <returns>The error, or null.</returns>
     public string? Check()
     {
         ReadOnlyMemory<byte> command = Encode();
-        return KvCommand.Check(command.Span) ?? TransactionPlan.Decode(command).CheckPlain();
+        return KvCommand.Check(command.Span) ?? ChangedKeys.Check(TransactionPlan.Decode(command));
     }
 
     /// <summary>Encodes the transaction for the log. Operations that are added afterwards are ignored.</summary>

@@ -46,17 +46,28 @@ internal sealed class TransactionBranch(TransactionPlan plan)
     /// How many more bytes this branch and its nested branches may copy into <see cref="Seen"/>. If this byte count
     /// becomes negative, copying stops and the transaction must be refused.
     /// </param>
-    internal IEnumerable Choose(VersionStore store, ChangeId asOf, CostMeter meter, StrongBox<long> maxSeenBytes)
+    internal IEnumerable Choose(
+        VersionStore store,
+        ChangeId asOf,
+        RevisionBounds readable,
+        CostMeter meter,
+        StrongBox<long> maxSeenBytes
+    )
     {
         for (int i = 0; i < plan.Compares.Length && FailedCompare < 0 && !meter.IsExceeded; i++)
         {
-            if (plan.Compares[i].Range is null)
+            bool readsHistory = plan.Compares[i].Target == KvCompareTarget.UnchangedSince;
+            if (!readsHistory && plan.Compares[i].Range is null)
             {
                 CompareKey(i, store, asOf, maxSeenBytes);
                 continue;
             }
 
-            foreach (object? pause in CompareRange(i, store, asOf, meter, maxSeenBytes))
+            foreach (
+                object? pause in readsHistory
+                    ? FindChange(i, store, readable)
+                    : CompareRange(i, store, asOf, meter, maxSeenBytes)
+            )
             {
                 yield return pause;
             }
@@ -67,7 +78,7 @@ internal sealed class TransactionBranch(TransactionPlan plan)
         );
         foreach ((_, TransactionBranch? nested) in Array.FindAll(Operations, operation => operation.Nested is not null))
         {
-            foreach (object? pause in nested!.Choose(store, asOf, meter, maxSeenBytes))
+            foreach (object? pause in nested!.Choose(store, asOf, readable, meter, maxSeenBytes))
             {
                 yield return pause;
             }
@@ -124,6 +135,28 @@ internal sealed class TransactionBranch(TransactionPlan plan)
         }
 
         yield return null;
+    }
+
+    /// <summary>
+    /// Evaluates <see cref="KvCompareTarget.UnchangedSince"/>. The scan skips what has not changed and ends at the
+    /// first change, so its cost does not follow the size of the range.
+    /// </summary>
+    private IEnumerable FindChange(int index, VersionStore store, RevisionBounds readable)
+    {
+        KvCompare compare = plan.Compares[index];
+        FailedCompare = index;
+        if (!readable.Allow(compare.Number))
+        {
+            yield break;
+        }
+
+        DiffScan scan = new(store, compare.Range ?? KvRange.Only(compare.Key), compare.Number, readable.Max);
+        while (!scan.IsOver && scan.VisitBatch((_, _) => false, RangeScan.KeysPerStep))
+        {
+            yield return null;
+        }
+
+        FailedCompare = scan.IsOver ? -1 : index;
     }
 
     /// <summary>Evaluates a comparison for one item, and records the result in place of any earlier one.</summary>

@@ -19,8 +19,7 @@ internal readonly ref struct TransactionCommand(ReadOnlySpan<byte> encoded) : IC
     public static byte Kind => KvTransaction.Kind;
 
     // Only a valid transaction can be searched for puts. A malformed one counts as growing.
-    public static bool MayGrow(ReadOnlySpan<byte> bytes) =>
-        Check(bytes, KvTransaction.MaxOperations) is not null || HasGrowingOperation(bytes);
+    public static bool MayGrow(ReadOnlySpan<byte> bytes) => Check(bytes) is not null || HasGrowingOperation(bytes);
 
     public static bool MayBeExpensive(ReadOnlySpan<byte> bytes) => true;
 
@@ -54,7 +53,7 @@ internal readonly ref struct TransactionCommand(ReadOnlySpan<byte> encoded) : IC
     public static string? Read(ReadOnlySpan<byte> bytes, out TransactionCommand command)
     {
         command = new TransactionCommand(bytes);
-        return Check(bytes, KvTransaction.MaxOperations);
+        return Check(bytes);
     }
 
     // The leases are checked later, in steps.
@@ -71,8 +70,14 @@ internal readonly ref struct TransactionCommand(ReadOnlySpan<byte> encoded) : IC
     }
 
     /// <param name="maxCount">How many comparisons there may be, and how many operations in each branch.</param>
+    /// <param name="maxSearches">How many comparisons may be <see cref="KvCompareTarget.UnchangedSince"/>.</param>
     /// <returns>The error, or null.</returns>
-    private static string? Check(ReadOnlySpan<byte> command, long maxCount)
+    internal static string? Check(
+        ReadOnlySpan<byte> command,
+        long maxCount = KvTransaction.MaxOperations,
+        int maxSearches = KvTransaction.MaxChangeSearches,
+        int depth = 0
+    )
     {
         if (
             command.Length < KvTransaction.HeaderBytes
@@ -86,16 +91,21 @@ internal readonly ref struct TransactionCommand(ReadOnlySpan<byte> encoded) : IC
 
         TransactionReader reader = new(command);
         long longest = Math.Max(reader.CompareCount, Math.Max(reader.SuccessCount, reader.FailureCount));
-        if (longest > maxCount)
+        if (longest > (depth < KvTransaction.MaxDepth ? maxCount : 0))
         {
             return $"a transaction may have {KvTransaction.MaxOperations} comparisons, and as many operations in each branch, nested ones included";
         }
 
         for (int i = 0; i < reader.CompareCount; i++)
         {
-            if (command[reader.ReadCompare()].IsEmpty)
+            if (command[reader.ReadCompare()] is not [var target, ..])
             {
                 return $"comparison {i} of a transaction is malformed";
+            }
+
+            if (target == (byte)KvCompareTarget.UnchangedSince && --maxSearches < 0)
+            {
+                return $"a transaction may have {KvTransaction.MaxChangeSearches} comparisons unchangedSince, and a nested one none";
             }
         }
 
@@ -108,7 +118,10 @@ internal readonly ref struct TransactionCommand(ReadOnlySpan<byte> encoded) : IC
             }
 
             // As in etcd, a nested transaction gets what its parent leaves of the limit.
-            string? error = operation[0] == Kind ? Check(operation, maxCount - longest) : CheckOperation(operation);
+            string? error =
+                operation[0] == Kind
+                    ? Check(operation, maxCount - longest, maxSearches: 0, depth + 1)
+                    : CheckOperation(operation);
             if (error is not null)
             {
                 return error;

@@ -83,7 +83,8 @@ internal sealed class TransactionCost(
     /// <param name="chosen">A new object in which this method records the chosen branch.</param>
     internal IEnumerable Check(TransactionBranch chosen)
     {
-        foreach (object? pause in chosen.Choose(store, asOf, meter, new StrongBox<long>(HardLimits.MaxResultBytes)))
+        StrongBox<long> maxSeenBytes = new(HardLimits.MaxResultBytes);
+        foreach (object? pause in chosen.Choose(store, asOf, readable, meter, maxSeenBytes))
         {
             yield return pause;
         }
@@ -284,9 +285,9 @@ internal sealed class TransactionCost(
         {
             (ReadOnlyMemory<byte> command, TransactionBranch? nested) = branch.Operations[i];
 
-            // KvResult.MaxBytes has extra room for the headers of the first MaxPlainOperations operations.
+            // KvResult.MaxBytes has extra room for the headers of the first FreeResultHeaders operations.
             _operations++;
-            _resultBytes += _operations > HardLimits.MaxPlainOperations ? KvResult.HeaderBytes : 0;
+            _resultBytes += _operations > HardLimits.FreeResultHeaders ? KvResult.HeaderBytes : 0;
             KvStatus status = nested is not null ? Add(nested) : Add(command.Span, branch.LikelyLeaves?[i]);
             if (status != KvStatus.Done)
             {

@@ -20,16 +20,7 @@ internal sealed record TransactionPlan(KvCompare[] Compares, PlannedOperation[] 
             )
         );
 
-    /// <summary>The number of comparisons and operations in all branches.</summary>
-    internal int Total => Compares.Length + Operations.Sum(operation => 1 + (operation.Nested?.Total ?? 0));
-
     private IEnumerable<PlannedOperation> Operations => Success.Concat(Failure);
-
-    /// <inheritdoc cref="KvTransaction.Check"/>
-    internal string? CheckPlain() =>
-        Total > HardLimits.MaxPlainOperations
-            ? $"a transaction may have {HardLimits.MaxPlainOperations} comparisons and operations in all"
-            : ChangedKeys.Check(this);
 
     /// <summary>
     /// Decodes a transaction that has passed <see cref="KvCommand.Check"/>. The result refers to the bytes.

@@ -19,6 +19,12 @@ internal sealed class RequestMemory : IDisposable
         "This node's memory budget for requests is in use (--max-memory). Try again."
     );
 
+    /// <summary>
+    /// The bytes allocated for one comparison or operation, from decoding to the response. On the wire, a comparison or
+    /// operation can be as short as two bytes.
+    /// </summary>
+    private const int PartBytes = 512;
+
     /// <summary>A body makes progress in steps of this size, so that a trickle cannot keep its memory.</summary>
     private const int StepBytes = 4 << 10;
 
@@ -63,6 +69,16 @@ internal sealed class RequestMemory : IDisposable
 
     /// <summary>The error to respond with if the body has stalled; otherwise null.</summary>
     public Problem? Stall { get; private set; }
+
+    /// <summary>
+    /// The memory to hold for a transaction's comparisons and operations. Even the smallest node must admit
+    /// <see cref="KvTransaction.MaxParts"/> beside their message, so those take at most half of the largest permit.
+    /// </summary>
+    /// <param name="objectsPerPart">How many of the counted objects one part may have.</param>
+    public static long BytesForParts(long objects, long maxPermitBytes, int objectsPerPart = 1) =>
+        objects <= KvTransaction.MaxParts * objectsPerPart
+            ? Math.Min(objects * PartBytes, maxPermitBytes / 2)
+            : objects * PartBytes;
 
     /// <summary>Raises the request's memory to the given size, if there is room now.</summary>
     public bool TryHold(long bytes) => _permit.TryGrowTo(bytes, mayEvict: true);

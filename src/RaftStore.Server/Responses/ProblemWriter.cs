@@ -102,7 +102,10 @@ internal static class ProblemWriter
             leader,
             outcome,
             problem.Owner
-        );
+        )
+        {
+            Revision = problem.AppliedRevision,
+        };
         JsonSerializer.Serialize(json, body, ApiJson.Default.ProblemResponse);
         return buffer.WrittenSpan.ToArray();
     }

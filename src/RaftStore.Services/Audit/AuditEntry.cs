@@ -23,7 +23,7 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
     /// The maximum number of keys or ranges per line. If a request needs more lines, every line except the last has the
     /// outcome <c>continued</c>.
     /// </summary>
-    private const int MaxKeys = HardLimits.MaxPlainOperations;
+    private const int MaxKeys = 512;
 
     /// <summary>Paths and names are cut after this many characters, because an attacker may have chosen them.</summary>
     private const int MaxTextLength = 200;

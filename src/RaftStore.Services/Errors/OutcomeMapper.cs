@@ -211,7 +211,10 @@ internal static class OutcomeMapper
                     ? $"This write was applied by revision {result.Revision}, but its response was too long to keep. Read the keys."
                     : $"A comparison failed, and the failure branch was applied by revision {result.Revision}. The "
                         + "response was too long to keep. Read the keys."
-            ),
+            )
+            {
+                AppliedRevision = result.Version == 0 ? result.Revision : null,
+            },
             KvStatus.Forbidden or KvStatus.Unauthenticated => Denied(
                 isAuthenticated: result.Status == KvStatus.Forbidden
             ),

@@ -19,6 +19,9 @@ internal sealed record Problem(ProblemType Type, string Detail)
     /// </summary>
     public long DeletedRevision { get; init; }
 
+    /// <summary>For a write whose response is lost: the store's revision after it, unless a comparison failed.</summary>
+    public long? AppliedRevision { get; init; }
+
     /// <summary>
     /// The store's revision that the response refers to; null for this node's latest revision. For example, a "key not
     /// found" error means that the key did not exist at this revision.

@@ -37,6 +37,8 @@ internal sealed class KvService(
     /// <summary>Each look lets one more of the nodes that wait together go first.</summary>
     private const int LooksBeforeLargeWrite = 3;
 
+    private const int MaxCountedRanges = 128;
+
     private long _totalCost;
 
     /// <summary>The sum of <see cref="KvResult.Cost"/> over the requests of this node's clients.</summary>
@@ -216,6 +218,11 @@ internal sealed class KvService(
         // A transaction with a fence goes through the log even if it only reads: the state machine checks the fence.
         if (!transaction.OnlyReads || call.Guard?.Lock is not null)
         {
+            if (await CheckRulesAsync(call, transaction) is { } tooNew)
+            {
+                return new ChangeOutcome(default, tooNew);
+            }
+
             call.Audit?.NoteLeases(transaction);
             using KvReader? before = Replica.OpenReader();
             long seats = RequestCost.Estimate(transaction, bytes);
@@ -378,6 +385,26 @@ internal sealed class KvService(
             };
     }
 
+    /// <summary>
+    /// Refuses a transaction that would stop a node of the previous release. The upgrade may just have been finalized,
+    /// so this node catches up first.
+    /// </summary>
+    private async ValueTask<Problem?> CheckRulesAsync(ServiceCallContext call, KvTransaction transaction)
+    {
+        if (View?.Rules >= RulesVersion.V20 || !transaction.NeedsV20)
+        {
+            return null;
+        }
+
+        ReadOutcome read = await ReadAsync(call, default);
+        return read.Problem is not null || read.View!.Rules >= RulesVersion.V20
+            ? read.Problem
+            : new Problem(
+                ProblemType.InvalidRequest,
+                $"Until you run kvctl upgrade finalize, a transaction may have {KvTransaction.MaxOperationsBeforeV20} operations, and no comparison unchangedSince."
+            );
+    }
+
     private Problem? Check<TCommand>(in TCommand command)
         where TCommand : IKvCommand, allows ref struct
     {
@@ -405,9 +432,7 @@ internal sealed class KvService(
         }
 
         // Count only the first ranges. A transaction with more already takes thousands of seats for their number.
-        return RequestCost.SeatsOf(
-            transaction.ComparedRanges.Take(KvTransaction.MaxOperations).Sum(reader.CountLatest)
-        );
+        return RequestCost.SeatsOf(transaction.ComparedRanges.Take(MaxCountedRanges).Sum(reader.CountLatest));
     }
 
     private void AddToTotalCost(in KvResult result)

@@ -37,6 +37,7 @@ internal static class EtcdSettings
         ["--quota-backend-bytes"] = "--quota",
         ["--snapshot-count"] = "--snapshot-log-size",
         ["--max-request-bytes"] = "Use kvctl settings set valueBytesMax=N.",
+        ["--max-txn-ops"] = "A transaction may always have 16384 operations.",
         ["--auto-compaction-retention"] = "Use kvctl settings set historyAge=1h.",
         ["--auto-compaction-mode"] = "Use kvctl settings set historyAge=1h.",
         ["--config-file"] = "Put the settings into appsettings.json next to the program, or into RAFTSTORE_ variables.",

@@ -97,6 +97,39 @@ public sealed class GoldenDataTests : IDisposable
     }
 
     [Theory]
+    [InlineData(129, "")]
+    [InlineData(1, """{"prefix":"new/","target":"unchangedSince","op":"=","value":1}""")]
+    public async Task Transaction_ThatVersion19CannotDecode_IsRefusedUntilTheUpgradeIsFinalized(
+        int puts,
+        string compare
+    )
+    {
+        string golden = Unpack(19);
+        using IRunningProgram process = Start(
+            Path.Combine(golden, "data"),
+            "--data-key-file",
+            Path.Combine(golden, "key")
+        );
+        await _cluster.HoldsAsync("it is ready", Node.Http.IsReadyAsync);
+        IEnumerable<string> operations = Enumerable
+            .Range(0, puts)
+            .Select(i => $$$"""{"put":{"key":"new/{{{i}}}","value":""}}""");
+        JsonNode transaction = JsonNode.Parse(
+            $$"""{"encoding":"utf8","compare":[{{compare}}],"success":[{{string.Join(',', operations)}}]}"""
+        )!;
+
+        using HttpResponseMessage before = await _root.PostAsJsonAsync(Node.ClientAddress + "/v1/txn", transaction);
+        using HttpResponseMessage finalized = await _root.PostAsJsonAsync(
+            Node.ClientAddress + "/v1/cluster/finalize",
+            new JsonObject()
+        );
+        using HttpResponseMessage after = await _root.PostAsJsonAsync(Node.ClientAddress + "/v1/txn", transaction);
+
+        Assert.Contains("Until you run kvctl upgrade finalize", await before.Content.ReadAsStringAsync());
+        Assert.Equal((400, 200), ((int)before.StatusCode, (int)after.StatusCode));
+    }
+
+    [Theory]
     [MemberData(nameof(Versions))]
     public void BackupTarget_Restored_HasTheKeysOfTheLastSnapshot(int version)
     {

@@ -31,6 +31,9 @@ internal sealed class CoordinationWorkload(SimulatedWorld world)
     /// </summary>
     private bool NestsTransactions => world.Seed % 14 == 9;
 
+    /// <summary>Likewise, only some seeds send large, guarded transactions.</summary>
+    private bool ReleasesKeys => world.Seed % 14 == 11;
+
     /// <summary>Draws a client's next request.</summary>
     public SimulatedRequest Draw(int number)
     {
@@ -61,6 +64,7 @@ internal sealed class CoordinationWorkload(SimulatedWorld world)
                 new PutCommand(key, default, lease: LeaseBinding.Kept) { KeepsValue = true }.Encode()
             ),
             _ when NestsTransactions && _random.OneIn(2) => DrawNested(key, client.Lease),
+            _ when ReleasesKeys => Release(key, client.Revision),
             _ => DrawTransaction(key),
         };
     }
@@ -69,6 +73,7 @@ internal sealed class CoordinationWorkload(SimulatedWorld world)
     public void OnResponse(int number, SimulatedRequest request, KvResult result)
     {
         Client client = _clients[number];
+        client.Revision = Math.Max(client.Revision, result.Revision);
         switch (request.Value)
         {
             case "grant":
@@ -162,6 +167,36 @@ internal sealed class CoordinationWorkload(SimulatedWorld world)
         );
     }
 
+    // Both branches are the same, because the model cannot know whether the history reaches back to the revision.
+    private SimulatedRequest Release(byte[] key, long since)
+    {
+        KvOperations operations = new();
+        for (int i = 0; i < KvTransaction.MaxOperationsBeforeV20; i++)
+        {
+            operations.Delete(new DeleteCommand(Encoding.ASCII.GetBytes($"release/{i}")));
+        }
+
+        if (_random.OneIn(2))
+        {
+            operations.Put(new PutCommand(Encoding.ASCII.GetBytes($"release/x{_random.Below(3)}"), key));
+        }
+        else
+        {
+            operations.Delete(new DeleteRangeCommand(KvRange.Prefix("release/x"u8.ToArray())));
+        }
+
+        KvRange range = KvRange.Prefix("release/"u8.ToArray());
+        KvCompare guard = new(
+            range.Start,
+            range,
+            KvCompareTarget.UnchangedSince,
+            KvCompareOperator.Equal,
+            since,
+            default
+        );
+        return Request("transaction", new KvTransaction([guard], operations, operations).Encode());
+    }
+
     // The put in the nested transaction is refused if the client has no live lease. If the nested transaction's put is
     // refused, the outer transaction's put must not be applied either.
     private SimulatedRequest DrawNested(byte[] key, long lease)
@@ -220,6 +255,9 @@ internal sealed class CoordinationWorkload(SimulatedWorld world)
 
     private sealed class Client
     {
+        /// <summary>The highest revision in a response.</summary>
+        public long Revision { get; set; } = 1;
+
         public long Lease { get; set; }
 
         public long TtlMs { get; set; }

@@ -136,7 +136,7 @@ internal sealed class ModelInvariants(ClusterInvariants invariants)
         {
             uint crc = Crc32C.Compute(request.Command);
             SimAssert.That(
-                _entries.FindIndex((int)after + 1, entry => entry.Crc == crc && entry.Response == response) > 0,
+                _entries.FindIndex((int)after + 1, entry => entry.Crc == crc && entry.Response.Allows(response)) > 0,
                 $"'{request.Value}', sent after entry {after}, got a response that the model never gave: {response}"
             );
         }
@@ -163,6 +163,7 @@ internal sealed class ModelInvariants(ClusterInvariants invariants)
             return default;
         }
 
+        _store.Droppable = _droppable;
         return _store.Apply(entry.Id.Index, timeMs, entry.Payload);
     }
 }

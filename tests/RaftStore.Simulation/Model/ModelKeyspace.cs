@@ -27,6 +27,11 @@ internal sealed class ModelKeyspace
     public StoredItem? Find(ReadOnlySpan<byte> key) =>
         _live.TryGetValue(Encoding.ASCII.GetString(key), out StoredItem item) ? item : null;
 
+    public bool HasChanged(KvRange range, long since) =>
+        _revisions
+            .Skip((int)since + 1)
+            .Any(revision => revision.Changes.Exists(change => range.Contains(change.Item.Key.Span)));
+
     /// <returns>The key's new version.</returns>
     public long Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long lease)
     {

@@ -5,7 +5,15 @@ using RaftStore.Simulation.Tracing;
 namespace RaftStore.Simulation.Model;
 
 /// <summary>The parts of a result that the model predicts.</summary>
-internal readonly record struct ModelResult(KvStatus Status, long Revision, long Version, long Lease);
+internal readonly record struct ModelResult(KvStatus Status, long Revision, long Version, long Lease)
+{
+    /// <summary>True if a comparison may also have failed, because the history that it needs may be dropped.</summary>
+    public bool MayLackHistory { get; init; }
+
+    public bool Allows(ModelResult response) =>
+        this with { MayLackHistory = false } == response
+        || (MayLackHistory && new ModelResult(KvStatus.ComparisonFailed, Revision, Version, Lease) == response);
+}
 
 /// <summary>A lease of the model.</summary>
 /// <param name="SettledUpTo">For a session, writes with a sequence number up to this value are rejected.</param>
@@ -48,6 +56,9 @@ internal sealed class ModelStore(CoverageCounters coverage)
     private long _expiryTerm;
 
     public ModelKeyspace Keys { get; } = new();
+
+    /// <summary>The highest revision that the real store may have dropped.</summary>
+    public long Droppable { get; set; }
 
     public ModelQuotas Quotas => field ??= new(Keys);
 
@@ -203,7 +214,17 @@ internal sealed class ModelStore(CoverageCounters coverage)
         coverage.Hit("transaction fitted a quota only with its deletes", needsDeletes ? 1 : 0);
         operations.ForEach(operation => Execute(operation.Span));
         coverage.Hit(holds ? "transaction took its first branch" : "transaction took its second branch");
-        return Result(holds ? KvStatus.Done : KvStatus.ComparisonFailed);
+        bool mayLackHistory = false;
+        if (plan.Compares is [{ Target: KvCompareTarget.UnchangedSince, Number: var since }])
+        {
+            coverage.Hit(holds ? "transaction found a range unchanged" : "transaction found a change in a range");
+            mayLackHistory = since < Droppable;
+        }
+
+        return Result(holds ? KvStatus.Done : KvStatus.ComparisonFailed) with
+        {
+            MayLackHistory = mayLackHistory,
+        };
     }
 
     private IEnumerable<ReadOnlyMemory<byte>> Choose(TransactionPlan plan) =>
@@ -220,6 +241,8 @@ internal sealed class ModelStore(CoverageCounters coverage)
                 == compare.Number,
             (KvCompareTarget.Version, KvCompareOperator.Greater) => Keys.Find(compare.Key.Span)?.Version
                 > compare.Number,
+            (KvCompareTarget.UnchangedSince, _) => compare.Number <= Keys.Revision
+                && !Keys.HasChanged(compare.Range!.Value, compare.Number),
             _ => throw new SimulationFailureException(
                 $"the model does not know the comparison {compare.Target} {compare.Operator}"
             ),

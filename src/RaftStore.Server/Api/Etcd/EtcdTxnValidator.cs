@@ -14,7 +14,7 @@ internal static class EtcdTxnValidator
     /// </exception>
     public static int Check(TxnRequest request)
     {
-        int total = CheckParts(request, KvTransaction.MaxOperations);
+        int total = CheckParts(request, KvTransaction.MaxOperations, depth: 0);
         foreach (List<RequestOp>? branch in (ReadOnlySpan<List<RequestOp>?>)[request.Success, request.Failure])
         {
             if (MayConflict(branch ?? []))
@@ -50,12 +50,14 @@ internal static class EtcdTxnValidator
     /// The maximum length of each of the compare, success and failure lists. For a nested transaction, the maximum is
     /// reduced by the length of the longest of those three lists in the parent.
     /// </param>
-    private static int CheckParts(TxnRequest request, int maxParts)
+    private static int CheckParts(TxnRequest request, int maxParts, int depth)
     {
         List<Compare> compares = request.Compare ?? [];
         List<RequestOp> success = request.Success ?? [];
         List<RequestOp> failure = request.Failure ?? [];
-        int maxNestedParts = maxParts - Math.Max(compares.Count, Math.Max(success.Count, failure.Count));
+        int maxNestedParts =
+            (depth < KvTransaction.MaxDepth ? maxParts : 0)
+            - Math.Max(compares.Count, Math.Max(success.Count, failure.Count));
         if (maxNestedParts < 0)
         {
             throw EtcdErrors.TooManyOperations();
@@ -67,11 +69,12 @@ internal static class EtcdTxnValidator
             throw EtcdErrors.EmptyKey();
         }
 
-        return compares.Count + success.Concat(failure).Sum(operation => 1 + CheckOperation(operation, maxNestedParts));
+        return compares.Count
+            + success.Concat(failure).Sum(operation => 1 + CheckOperation(operation, maxNestedParts, depth));
     }
 
     /// <returns>The number of parts that are nested in the operation.</returns>
-    private static int CheckOperation(RequestOp? operation, int maxParts)
+    private static int CheckOperation(RequestOp? operation, int maxParts, int depth)
     {
         if (operation is not null && KindsOf(operation) > 1)
         {
@@ -86,7 +89,7 @@ internal static class EtcdTxnValidator
                 EtcdKvService.CheckPut(put);
                 return 0;
             case { RequestTxn: { } nested }:
-                return CheckParts(nested, maxParts);
+                return CheckParts(nested, maxParts, depth + 1);
             case { RequestRange: not null } or { RequestDeleteRange: not null }:
                 return 0;
             default:

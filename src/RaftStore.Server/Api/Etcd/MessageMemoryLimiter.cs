@@ -30,12 +30,6 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
     /// <summary>A response is in memory as objects, as an encoded message, and in the connection's buffers.</summary>
     private const int ResponseCopies = 3;
 
-    /// <summary>
-    /// The bytes allocated for one comparison or operation, from decoding to the response. On the wire, a comparison or
-    /// operation can be as short as two bytes.
-    /// </summary>
-    private const int PartBytes = 512;
-
     /// <summary>A list of numbers or short strings is up to this many times larger after decoding.</summary>
     private const int ListFactor = 16;
 
@@ -132,7 +126,10 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
         Type type = typeof(TRequest);
         bool hasLists =
             type == typeof(WatchRequest) || type == typeof(MemberAddRequest) || type == typeof(MemberUpdateRequest);
-        long partBytes = type == typeof(TxnRequest) ? (long)TxnRequest.CountParts(message) * PartBytes : 0;
+        long partBytes =
+            type == typeof(TxnRequest)
+                ? RequestMemory.BytesForParts(TxnRequest.CountParts(message), budget.Transfers.MaxPermitBytes)
+                : 0;
         long listBytes = hasLists ? message.Length * ListFactor : 0;
         if (message.Length + partBytes + listBytes > budget.Transfers.MaxPermitBytes)
         {
@@ -149,7 +146,11 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
     /// <returns>Null, or the error to respond with.</returns>
     public Problem? HoldDecoding(HttpContext context, ReadOnlySpan<byte> json)
     {
-        long bytes = (long)json.Count((byte)'{') * PartBytes;
+        long bytes = RequestMemory.BytesForParts(
+            json.Count((byte)'{'),
+            budget.Transfers.MaxPermitBytes,
+            objectsPerPart: 2
+        );
         if (bytes <= FreeBytes || ApiRequest.Of(context).IsPublic || new RequestMemory(context).TryHold(bytes))
         {
             return null;

@@ -177,7 +177,7 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
     internal Gen<byte[]> Batch =>
         Gen.Select(
                 Gen.Frequency((2, Put(NoCondition)), (12, Delete(NoCondition)), (1, DeleteRange)).Array[0, 6],
-                Repeat(Read, Gen.OneOf(1, 2, KvTransaction.MaxOperations - 6)),
+                Repeat(Read, Gen.OneOf(1, 2, KvTransaction.MaxOperationsBeforeV20 - 6)),
                 (writes, reads) => EncodeTransaction([], [writes, reads], [])
             )
             .Where(command => KvCommand.Check(command) is null);
@@ -382,7 +382,7 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
         Gen<byte[][]> run = Gen.Frequency(
             (2, Put(NoCondition).Array[1]),
             (2, Gen.OneOf(Delete(NoCondition), DeleteRange).Array[1]),
-            (3, Repeat(Read, Gen.Frequency((4, 1), (2, 2), (1, KvTransaction.MaxOperations - 8)))),
+            (3, Repeat(Read, Gen.Frequency((4, 1), (2, 2), (1, KvTransaction.MaxOperationsBeforeV20 - 8)))),
             (1, depth == 0 ? Read.Array[1] : Repeat(Transaction(depth - 1), Gen.OneOf(1, 3)))
         );
         return Gen.Select(

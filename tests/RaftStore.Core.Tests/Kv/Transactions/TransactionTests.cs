@@ -348,10 +348,12 @@ public sealed class TransactionTests
     }
 
     [Theory]
-    [InlineData(128, 1, true)]
-    [InlineData(129, 1, false)]
-    [InlineData(64, 2, true)]
-    [InlineData(65, 2, false)]
+    [InlineData(16_384, 1, true)]
+    [InlineData(16_385, 1, false)]
+    [InlineData(8192, 2, true)]
+    [InlineData(8193, 2, false)]
+    [InlineData(1, 128, true)]
+    [InlineData(1, 129, false)]
     public void Operations_TooMany_AreRefused(int count, int levels, bool isAllowed)
     {
         KvOperations operations = new();

@@ -315,13 +315,16 @@ public sealed class TransactionApiTests(OneNode node) : IClassFixture<OneNode>
     {
         string Gets(int count) => string.Join(',', Enumerable.Repeat("""{"get":{"key":"YQ=="}}""", count));
 
-        Assert.Equal(128, (await TransactAsync($$$"""{"success":[{{{Gets(128)}}}]}"""))["responses"]!.AsArray().Count);
+        Assert.Equal(
+            16_384,
+            (await TransactAsync($$$"""{"success":[{{{Gets(16_384)}}}]}"""))["responses"]!.AsArray().Count
+        );
         await IsRefusedAsync(
             ProblemType.InvalidRequest,
-            "128 operations in each branch",
-            $$$"""{"success":[{{{Gets(129)}}}]}"""
+            "16384 operations in each branch",
+            $$$"""{"success":[{{{Gets(16_385)}}}]}"""
         );
-        string nested = $$$"""{"txn":{"success":[{{{Gets(70)}}}]}}""";
+        string nested = $$$"""{"txn":{"success":[{{{Gets(8200)}}}]}}""";
         await IsRefusedAsync(
             ProblemType.InvalidRequest,
             "nested ones included",
@@ -329,8 +332,8 @@ public sealed class TransactionApiTests(OneNode node) : IClassFixture<OneNode>
         );
         await IsRefusedAsync(
             ProblemType.InvalidRequest,
-            "512 comparisons and operations",
-            $$$"""{"success":[{{{Gets(513)}}}]}"""
+            "49152 comparisons and operations",
+            $$$"""{"success":[{{{Gets(49_153)}}}]}"""
         );
     }
 

@@ -9,6 +9,9 @@ namespace RaftStore.Server.Api.Http.Transactions;
 /// <summary><c>POST /v1/txn</c>: atomically evaluates the comparisons and runs the success or failure branch.</summary>
 internal sealed class TransactionEndpoint(KvService store, CommonHeaders common)
 {
+    /// <summary>A transaction with up to this many comparisons and operations reserves no memory for them.</summary>
+    private const int FreeParts = 256;
+
     private readonly GetBatchHandler _gets = new(store, common);
 
     public void Map(IEndpointRouteBuilder app)
@@ -54,6 +57,12 @@ internal sealed class TransactionEndpoint(KvService store, CommonHeaders common)
         if ((invalid ?? TransactionParser.Parse(body, out transaction)) is { } refusedBefore)
         {
             return refusedBefore;
+        }
+
+        long partBytes = RequestMemory.BytesForParts(transaction.Parts, request.Memory.MaxPermitBytes);
+        if (transaction.Parts > FreeParts && !await new RequestMemory(context).HoldAsync(partBytes))
+        {
+            return RequestMemory.NoMemory;
         }
 
         using ChangeOutcome outcome = await store.TransactAsync(context.ScanCall(), transaction);

@@ -9,14 +9,19 @@ namespace RaftStore.Server.Api.Http.Transactions;
 internal sealed class TransactionParser(bool isUtf8)
 {
     /// <summary>Each level of nested transactions takes three levels of JSON.</summary>
-    public static readonly JsonLimits Limits = new(
-        MaxDepth: 64,
-        HardLimits.MaxPlainOperations,
-        "comparisons and operations"
-    );
+    public static readonly JsonLimits Limits = new(MaxDepth: 64, KvTransaction.MaxParts, "comparisons and operations");
 
     // The names are in the order of the values of KvCompareTarget and KvCompareOperator.
-    private static readonly string[] Targets = ["version", "createRevision", "modRevision", "value", "lease", "exists"];
+    private static readonly string[] Targets =
+    [
+        "version",
+        "createRevision",
+        "modRevision",
+        "value",
+        "lease",
+        "exists",
+        "unchangedSince",
+    ];
     private static readonly string[] Operators = ["=", "!=", "<", ">"];
 
     /// <summary>
@@ -126,6 +131,9 @@ internal sealed class TransactionParser(bool isUtf8)
         string? text = json.Value.ValueKind == JsonValueKind.String ? json.Value.GetString() : null;
         KvCompare compare = (target, json.Value.ValueKind) switch
         {
+            (KvCompareTarget.UnchangedSince, _) when how != KvCompareOperator.Equal => throw Invalid(
+                "For the target 'unchangedSince', 'op' must be =."
+            ),
             (KvCompareTarget.Lease, _) => KvCompare.Of(keys.Start, target, how, ParseLease(text)),
             (KvCompareTarget.Value, JsonValueKind.String) => KvCompare.OfValue(
                 keys.Start,
