@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
@@ -10,7 +11,7 @@ namespace RaftStore.Configuration;
 
 /// <summary>
 /// Makes a host bind its options within a <see cref="ConfigurationReadScope"/>, so that all values of an options object
-/// come from one revision. Also connects each RaftStore source to the host's logger.
+/// come from one revision. Also connects each RaftStore source to the host's logger and validation.
 /// </summary>
 /// <remarks>
 /// An extension method on a configuration builder has no access to the host's service collection. Like
@@ -29,6 +30,28 @@ internal sealed class ConfigurationHostSetup : IObserver<DiagnosticListener>, IO
     public static void AddTo(IServiceCollection services)
     {
         services.AddOptions().AddHostedService<LoggerAttachmentService>();
+        OptionsValidator.AddTo(services);
+        services
+            .AddOptions<HealthCheckServiceOptions>()
+            .Configure<IServiceProvider>(
+                (health, provider) =>
+                {
+                    if (
+                        ValidatingIn(provider) is [_, ..] providers
+                        && !health.Registrations.Any(check => check.Name == ConfigurationHealthCheck.Name)
+                    )
+                    {
+                        health.Registrations.Add(
+                            new(
+                                ConfigurationHealthCheck.Name,
+                                new ConfigurationHealthCheck(providers),
+                                failureStatus: null,
+                                tags: null
+                            )
+                        );
+                    }
+                }
+            );
         ServiceDescriptor? factory = services.LastOrDefault(service =>
             service.ServiceType == typeof(IOptionsFactory<>) && !service.IsKeyedService
         );
@@ -65,6 +88,19 @@ internal sealed class ConfigurationHostSetup : IObserver<DiagnosticListener>, IO
                 }
             );
         }
+        else if (value is { Key: "HostBuilt", Value: IHost built } && ValidatingIn(built.Services) is [_, ..] providers)
+        {
+            OptionsValidator validator = built.Services.GetService<OptionsValidator>()
+                ?? throw new InvalidOperationException(
+                    "With this builder, ValidateOptions needs services.AddRaftStoreConfiguration()."
+                );
+
+            // One source's fault fails the others' trials too, so all may fall back before any gives up.
+            Array.ForEach(providers, provider => provider.FallBackIfInvalid(validator));
+            Array.ForEach(providers, provider =>
+                provider.BeginValidation(validator, built.Services.GetRequiredService<IConfiguration>())
+            );
+        }
     }
 
     public void OnCompleted() { }
@@ -73,6 +109,9 @@ internal sealed class ConfigurationHostSetup : IObserver<DiagnosticListener>, IO
 
     private static IEnumerable<RaftStoreConfigurationProvider> ProvidersOf(IConfiguration? configuration) =>
         (configuration as IConfigurationRoot)?.Providers.OfType<RaftStoreConfigurationProvider>() ?? [];
+
+    private static RaftStoreConfigurationProvider[] ValidatingIn(IServiceProvider services) =>
+        [.. ProvidersOf(services.GetService<IConfiguration>()).Where(provider => provider.Validates)];
 
     /// <summary>
     /// <see cref="IOptions{T}"/>, <see cref="IOptionsSnapshot{T}"/> and <see cref="IOptionsMonitor{T}"/> all create

@@ -55,4 +55,7 @@ internal static partial class ConfigurationLog
         "The key '{Key}' is not a valid JSON object. It keeps its last valid values, if any. {Reason}"
     )]
     public static partial void InvalidJson(ILogger log, string key, string reason);
+
+    [LoggerMessage(209, LogLevel.Error, "{Rejection} The last valid values stay.")]
+    public static partial void Rejected(ILogger log, string rejection);
 }

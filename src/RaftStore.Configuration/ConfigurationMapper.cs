@@ -4,6 +4,7 @@ using System.Text.Unicode;
 using Microsoft.Extensions.Configuration.Json;
 using Microsoft.Extensions.Logging;
 using RaftStore.Client;
+using RaftStore.Contracts;
 
 namespace RaftStore.Configuration;
 
@@ -38,7 +39,7 @@ internal sealed class ConfigurationMapper(string prefix, RaftStoreConfigurationO
     {
         Dictionary<string, ParsedJson> parsed = [];
         List<StoreEntry> singles = [];
-        foreach (StoreEntry entry in view.Values)
+        foreach (StoreEntry entry in view.Values.Where(entry => !SettingKey.IsFolder(entry.Key.Span, entry.Value.Span)))
         {
             string name = NameOf(entry);
             if (!_documentKeys.Contains(name) && options.IsJsonSection?.Invoke(name) is not true)
@@ -56,7 +57,7 @@ internal sealed class ConfigurationMapper(string prefix, RaftStoreConfigurationO
         IEnumerable<string> sections = parsed.Keys.Except(_documentKeys).Order(StringComparer.Ordinal);
         foreach (string name in documents.Concat(sections))
         {
-            string section = name.Length == 0 || _documentKeys.Contains(name) ? "" : name.Replace('/', ':') + ':';
+            string section = name.Length == 0 || _documentKeys.Contains(name) ? "" : SettingKey.ToPath(name) + ':';
             foreach ((string path, string? value) in parsed[name].Values)
             {
                 values[section + path] = value;
@@ -100,7 +101,7 @@ internal sealed class ConfigurationMapper(string prefix, RaftStoreConfigurationO
                 continue;
             }
 
-            string path = NameOf(entry).Replace('/', ':');
+            string path = SettingKey.ToPath(NameOf(entry));
             if (path.Length == 0)
             {
                 // The key is the prefix itself.

@@ -16,8 +16,20 @@ internal sealed class ConfigurationReadScope : IDisposable
 
     private readonly ConfigurationReadScope? _outer = _current;
     private Dictionary<object, ConfigurationSnapshot>? _pinned;
+    private bool _isTrial;
+
+    /// <summary>True if the innermost scope is from <see cref="BeginTrial"/>.</summary>
+    public static bool IsInTrial => _current is { _isTrial: true };
 
     public static ConfigurationReadScope Begin() => _current = new ConfigurationReadScope();
+
+    /// <summary>Begins a scope in which a provider has values that are not published.</summary>
+    public static ConfigurationReadScope BeginTrial(object provider, ConfigurationSnapshot candidate) =>
+        _current = new ConfigurationReadScope
+        {
+            _isTrial = true,
+            _pinned = new() { [provider] = candidate },
+        };
 
     /// <summary>
     /// Returns the current scope's snapshot of the provider's values. Outside a scope, returns the latest values.

@@ -22,6 +22,15 @@ internal sealed class ConfigurationSnapshot(Dictionary<string, string?> values)
 
     public Dictionary<string, string?> Values => values;
 
+    /// <summary>In a trial, which has only one thread: the paths that were read, in order. Otherwise null.</summary>
+    public List<string>? Reads { get; init; }
+
+    public bool TryGet(string path, out string? value)
+    {
+        Reads?.Add(path);
+        return values.TryGetValue(path, out value);
+    }
+
     public static ConfigurationSnapshot Copy(IEnumerable<KeyValuePair<string, string?>> values) =>
         new(new(values, StringComparer.OrdinalIgnoreCase));
 

@@ -91,7 +91,7 @@ public static class RaftStoreConfigurationExtensions
     public static T ReadConsistently<T>(this IConfiguration configuration, Func<IConfiguration, T> read)
     {
         ArgumentNullException.ThrowIfNull(read);
-        using (ConfigurationReadScope.Begin())
+        using (ConfigurationReadScope.IsInTrial ? null : ConfigurationReadScope.Begin())
         {
             return read(configuration);
         }
@@ -136,7 +136,7 @@ public static class RaftStoreConfigurationExtensions
             throw new ArgumentException($"LastGoodCopyPath '{path}' must name a file.", nameof(configure));
         }
 
-        if (builder is ConfigurationManager)
+        if (builder is ConfigurationManager || options.ValidateOptions)
         {
             ConfigurationHostSetup.ListenForHosts();
         }

@@ -20,6 +20,17 @@ public sealed class RaftStoreConfigurationOptions
     public bool Optional { get; set; }
 
     /// <summary>
+    /// Whether to try each revision against the options classes that the application binds to its configuration, with
+    /// their validation. A revision that fails is neither published nor saved as the last good copy. The log and the
+    /// health check <c>raftstore-configuration</c> name it, and the next valid revision applies.
+    /// </summary>
+    /// <remarks>
+    /// This needs a host, and begins when that is built. If the store's revision fails then, the last good copy replaces
+    /// it. Without a valid copy, building the host fails.
+    /// </remarks>
+    public bool ValidateOptions { get; set; }
+
+    /// <summary>
     /// The keys, without the prefix, that each hold a whole JSON file such as <c>appsettings.json</c>. A later document
     /// overrides an earlier one, and all other keys override the documents. A missing key is skipped.
     /// </summary>

@@ -2,6 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Threading.Channels;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Primitives;
 using RaftStore.Client;
 
 namespace RaftStore.Configuration;
@@ -49,6 +50,15 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
     private readonly Channel<LoadedConfiguration> _unsaved = NewestOnly<LoadedConfiguration>();
     private readonly object _publishing = new();
 
+    /// <summary>Completes when the host is built; null without validation.</summary>
+    private readonly TaskCompletionSource<OptionsValidator>? _validator;
+
+    /// <summary>The store's first values and the last good copy, while they wait for the host's validation.</summary>
+    private (LoadedConfiguration Loaded, LoadedConfiguration? Copy)? _unvalidated;
+
+    /// <summary>The newest revision from the store. Guarded by <see cref="_publishing"/>.</summary>
+    private (StoreView, ClusterPosition) _newest;
+
     private volatile ConfigurationSnapshot _snapshot = ConfigurationSnapshot.Copy([]);
     private Task? _saving; // null until Load has started the loops
 
@@ -60,6 +70,7 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
     {
         _prefix = prefix;
         _isOptional = options.Optional;
+        _validator = options.ValidateOptions ? new(TaskCreationOptions.RunContinuationsAsynchronously) : null;
         _clientOptions = clientOptions;
         _file = options.LastGoodCopyPath is { } path ? new ConfigurationCacheFile(path, prefix, clientOptions) : null;
         clientOptions.LoggerFactory ??= HostLog;
@@ -72,10 +83,15 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
     /// </summary>
     public DeferredLogger HostLog { get; } = new();
 
+    public bool Validates => _validator is not null;
+
+    /// <summary>Why the newest revision is not applied; null if it is.</summary>
+    public string? Rejection { get; private set; }
+
     /// <summary>The current values, or within a read scope, the values that the scope saw first.</summary>
     private ConfigurationSnapshot Snapshot => ConfigurationReadScope.Pin(this, _snapshot);
 
-    public override bool TryGet(string key, out string? value) => Snapshot.Values.TryGetValue(key, out value);
+    public override bool TryGet(string key, out string? value) => Snapshot.TryGet(key, out value);
 
     public override IEnumerable<string> GetChildKeys(IEnumerable<string> earlierKeys, string? parentPath) =>
         Snapshot.GetChildKeys(earlierKeys, parentPath);
@@ -118,6 +134,53 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
     {
         Stop();
         _saving?.Wait(SaveTimeout);
+    }
+
+    /// <summary>Replaces the store's first values by the last good copy, if only the copy is valid.</summary>
+    public void FallBackIfInvalid(OptionsValidator validator)
+    {
+        if (_unvalidated is var (loaded, copy) && (copy is not null || _isOptional))
+        {
+            ConfigurationSnapshot fallback = ConfigurationSnapshot.Copy(copy?.Values ?? []);
+            if (
+                FindRejection(validator, loaded, fallback) is { } rejection
+                && validator.FindFault(this, fallback.Values, []) is null
+            )
+            {
+                _unvalidated = null;
+                Reject(rejection);
+                Publish(fallback);
+                OnReload();
+            }
+        }
+    }
+
+    /// <summary>Saves the store's first values, and lets later revisions through.</summary>
+    /// <param name="root">The configuration that this provider is a part of.</param>
+    /// <exception cref="InvalidOperationException">The first values are invalid, or cannot be saved.</exception>
+    public void BeginValidation(OptionsValidator validator, IConfiguration root)
+    {
+        if (_unvalidated is var (loaded, copy))
+        {
+            if (FindRejection(validator, loaded, ConfigurationSnapshot.Copy(copy?.Values ?? [])) is { } rejection)
+            {
+                Stop();
+                throw new InvalidOperationException($"{rejection} There is no valid last good copy.");
+            }
+
+            _unvalidated = null;
+            _file?.Save(loaded);
+        }
+
+        // Another source may bring what a rejected revision lacks.
+        ChangeToken.OnChange(root.GetReloadToken, () =>
+        {
+            lock (_publishing)
+            {
+                _ = Rejection is not null && _unapplied.Writer.TryWrite(_newest);
+            }
+        });
+        _validator!.TrySetResult(validator);
     }
 
     public override string ToString() => $"RaftStore '{_prefix}'";
@@ -223,10 +286,14 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
 
     private void Receive(StoreView view, ClusterPosition cluster, LoadedConfiguration? copy)
     {
-        if (_loaded.Task.IsCompleted)
+        lock (_publishing)
         {
-            _unapplied.Writer.TryWrite((view, cluster));
-            return;
+            _newest = (view, cluster);
+            if (_loaded.Task.IsCompleted)
+            {
+                _unapplied.Writer.TryWrite(_newest);
+                return;
+            }
         }
 
         // At startup, another cluster's values may replace the copy, unless that cluster has no keys below the prefix.
@@ -249,17 +316,42 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
 
         // Save the first copy synchronously, so that an unwritable path is noticed at startup and not during the next
         // outage.
-        LoadedConfiguration loaded = Apply(view, cluster, isStrict: !_isOptional);
-        _file?.Save(loaded);
+        LoadedConfiguration loaded = new(cluster, _mapper.Map(view, isStrict: !_isOptional), _mapper.ValidJson);
+        Apply(loaded);
+        if (Validates)
+        {
+            _unvalidated = (loaded, copy);
+        }
+        else
+        {
+            _file?.Save(loaded);
+        }
+
         _loaded.SetResult();
     }
 
-    private LoadedConfiguration Apply(StoreView view, ClusterPosition cluster, bool isStrict)
+    private void Apply(LoadedConfiguration loaded)
     {
-        Dictionary<string, string?> values = _mapper.Map(view, isStrict);
-        Publish(new ConfigurationSnapshot(values));
-        ConfigurationLog.Loaded(_log, _prefix, view.Revision);
-        return new LoadedConfiguration(cluster, values, _mapper.ValidJson);
+        Rejection = null;
+        Publish(new ConfigurationSnapshot(loaded.Values));
+        ConfigurationLog.Loaded(_log, _prefix, loaded.Cluster.Revision);
+    }
+
+    private string? FindRejection(
+        OptionsValidator? validator,
+        LoadedConfiguration loaded,
+        ConfigurationSnapshot valid
+    ) =>
+        validator?.FindFault(this, loaded.Values, valid.Values) is { } fault
+            ? FormattableString.Invariant(
+                $"Revision {loaded.Cluster.Revision} of the configuration '{_prefix}' is rejected: {fault}"
+            )
+            : null;
+
+    private void Reject(string rejection)
+    {
+        Rejection = rejection;
+        ConfigurationLog.Rejected(_log, rejection);
     }
 
     /// <summary>Lets <see cref="Load"/> return with the copy or without values, or makes it throw.</summary>
@@ -302,17 +394,28 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
 
     private async Task ReloadAsync()
     {
+        OptionsValidator? validator = _validator is null ? null : await _validator.Task.ConfigureAwait(false);
         await foreach (
             (StoreView view, ClusterPosition cluster) in _unapplied.Reader.ReadAllAsync().ConfigureAwait(false)
         )
         {
             try
             {
-                if (!_disposed.IsCancellationRequested)
+                if (_disposed.IsCancellationRequested)
                 {
-                    _unsaved.Writer.TryWrite(Apply(view, cluster, isStrict: false));
-                    OnReload();
+                    return;
                 }
+
+                LoadedConfiguration loaded = new(cluster, _mapper.Map(view, isStrict: false), _mapper.ValidJson);
+                if (FindRejection(validator, loaded, _snapshot) is { } rejection)
+                {
+                    Reject(rejection);
+                    continue;
+                }
+
+                Apply(loaded);
+                _unsaved.Writer.TryWrite(loaded);
+                OnReload();
             }
             catch (Exception e)
             {

@@ -1,0 +1,106 @@
+using System.Diagnostics.CodeAnalysis;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
+
+namespace RaftStore.Configuration;
+
+/// <summary>Tries values that are not published yet against every options class that is bound to a configuration.</summary>
+internal sealed class OptionsValidator(IServiceCollection registered, IServiceProvider services)
+{
+    private const int MaxNamedSettings = 5;
+
+    private readonly Type[] _trials =
+    [
+        .. registered
+            .Select(service => service.ServiceType)
+            .Where(type =>
+                type.IsConstructedGenericType && type.GetGenericTypeDefinition() == typeof(IOptionsChangeTokenSource<>)
+            )
+            .Distinct()
+            .Select(TrialOf),
+    ];
+
+    private interface ITrial
+    {
+        void CreateAll();
+    }
+
+    public static void AddTo(IServiceCollection services) =>
+        services.AddTransient(typeof(Trial<>)).AddSingleton(provider => new OptionsValidator(services, provider));
+
+    /// <summary>Binds and validates each class. Only this thread sees the candidate, and nothing is cached.</summary>
+    /// <param name="provider">The provider whose values the candidate would replace.</param>
+    /// <param name="valid">The values that the candidate is compared with, to name the settings that have changed.</param>
+    /// <returns>What is wrong, without any value; null if nothing is.</returns>
+    public string? FindFault(object provider, Dictionary<string, string?> candidate, Dictionary<string, string?> valid)
+    {
+        using IServiceScope scope = services.CreateScope();
+        ConfigurationSnapshot snapshot = new(candidate) { Reads = [] };
+        foreach (Type type in _trials)
+        {
+            try
+            {
+                // Resolving may create singletons, which must not see the candidate.
+                var trial = (ITrial)scope.ServiceProvider.GetRequiredService(type);
+                snapshot.Reads.Clear();
+                using (ConfigurationReadScope.BeginTrial(provider, snapshot))
+                {
+                    trial.CreateAll();
+                }
+            }
+            catch (Exception e)
+            {
+                // The binder stops at the value that it cannot convert, so the last reads come first. Its own message
+                // would quote that value.
+                string[] changed =
+                [
+                    .. candidate
+                        .Keys.Union(valid.Keys)
+                        .Where(path => candidate.GetValueOrDefault(path) != valid.GetValueOrDefault(path)),
+                ];
+                string[] read =
+                [
+                    .. Enumerable.Reverse(snapshot.Reads).Intersect(changed, StringComparer.OrdinalIgnoreCase),
+                ];
+                string reason =
+                    e is OptionsValidationException
+                        ? $"is invalid: {e.Message.TrimEnd('.')}"
+                        : $"cannot be bound ({e.GetBaseException().GetType().Name})";
+                return $"{type.GenericTypeArguments[0].Name} {reason}. Check {string.Join(", ", (read is [] ? changed : read).Take(MaxNamedSettings))}.";
+            }
+        }
+
+        return null;
+    }
+
+    [UnconditionalSuppressMessage(
+        "AOT",
+        "IL3050",
+        Justification = "Options are classes, which share their native code."
+    )]
+    [UnconditionalSuppressMessage(
+        "Trimming",
+        "IL2055",
+        Justification = "Using a class as options keeps its constructor."
+    )]
+    private static Type TrialOf(Type source) => typeof(Trial<>).MakeGenericType(source.GenericTypeArguments);
+
+    private sealed class Trial<
+        [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicParameterlessConstructor)] T
+    >(
+        IEnumerable<IOptionsChangeTokenSource<T>> sources,
+        IEnumerable<IConfigureOptions<T>> setups,
+        IEnumerable<IPostConfigureOptions<T>> postConfigures,
+        IEnumerable<IValidateOptions<T>> validations
+    ) : OptionsFactory<T>(setups, postConfigures, validations), ITrial
+        where T : class
+    {
+        public void CreateAll()
+        {
+            foreach (string name in sources.Select(source => source.Name ?? Options.DefaultName).Distinct())
+            {
+                Create(name);
+            }
+        }
+    }
+}
