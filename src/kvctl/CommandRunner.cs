@@ -47,6 +47,13 @@ internal static class CommandRunner
                 TxnCommand.Create()
             },
             {
+                "Configuration",
+                ImportCommand.Create(),
+                CopyCommand.Create(),
+                ExportCommand.Create(),
+                ExecCommand.Create()
+            },
+            {
                 "History and undo",
                 LogCommand.Create(),
                 LogCommand.CreateHistory(),
@@ -74,13 +81,7 @@ internal static class CommandRunner
                 UpgradeCommand.Create(),
                 DebugCommand.Create()
             },
-            {
-                "Backup and migration",
-                SnapshotCommand.Create(),
-                BackupCommand.Create(),
-                ExportCommand.Create(),
-                ImportCommand.Create()
-            },
+            { "Backup", SnapshotCommand.Create(), BackupCommand.Create() },
             {
                 "Security",
                 AuthCommand.CreateLogin(),

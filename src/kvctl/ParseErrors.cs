@@ -186,7 +186,6 @@ internal static class ParseErrors
                     "put" => "; a value with spaces needs quotes",
                     "get" => $"; {RangeHints["--from-key"]}",
                     "list" => "; to list a range, use --start a --end z",
-                    "watch" => "; to watch several keys, use --prefix",
                     _ => "",
                 };
 

@@ -29,6 +29,7 @@ public sealed class NativeAotTests
         "src/RaftStore.Client/Serialization/RaftStoreJsonSerializer.cs: IL2026, IL3050",
         "src/RaftStore.Client/Serialization/RoundTripContracts.cs: IL2026, IL2075",
         "src/RaftStore.Client/Serialization/StoredMember.cs: RequiresUnreferencedCode",
+        "src/RaftStore.Configuration/OptionsValidator.cs: IL3050, IL2055",
         "src/RaftStore.Etcd/EtcdModel.cs: IL2091",
         "src/RaftStore.Node/Codec/ProtobufMessages.cs: IL2091",
         "src/RaftStore.Orleans/RoundTripResolver.cs: IL2026, IL2072, IL2075",
@@ -40,10 +41,12 @@ public sealed class NativeAotTests
         "BCrypt-Net-Next",
         "DiffPlex",
         "DnsClient",
+        "DotNetEnv",
         "Grpc.Core.Api",
         "K4os.Compression.LZ4",
         "OpenTelemetry.Api",
         "OpenTelemetry.Api.ProviderBuilderExtensions",
+        "Superpower",
         "protobuf-net.Core",
     ];
 

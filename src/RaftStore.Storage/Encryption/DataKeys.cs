@@ -60,7 +60,7 @@ public sealed class DataKeys
         }
 
         byte[][] lines = KeyFile.Read(path);
-        if (dataPath is not null && IsInside(path, dataPath))
+        if (dataPath is not null && RealPath.IsInside(path, dataPath))
         {
             throw new KeyFileException(
                 $"{path} is inside the data directory, so whoever copies the data would get the key too: move it."
@@ -118,16 +118,6 @@ public sealed class DataKeys
         Span<byte> derived = stackalloc byte[KeyBytes];
         HKDF.DeriveKey(HashAlgorithmName.SHA256, Array.Find(_keys, key => key.Id == id).Secret, derived, salt, purpose);
         return new Cipher(derived, FillRandom);
-    }
-
-    /// <summary>True if a file is inside a directory. Either path may lead through symbolic links.</summary>
-    private static bool IsInside(string file, string directory)
-    {
-        string prefix = Path.TrimEndingDirectorySeparator(RealPathOf(directory)) + Path.DirectorySeparatorChar;
-        return RealPathOf(file).StartsWith(prefix, StringComparison.Ordinal);
-
-        static string RealPathOf(string path) =>
-            (OperatingSystem.IsLinux() ? Libc.RealPath(path, buffer: 0) : null) ?? Path.GetFullPath(path);
     }
 
     /// <summary>

@@ -52,6 +52,9 @@ internal static class Examples
         # Follow the changes under a prefix
         kvctl watch --prefix config/
 
+        # Reload a server after each change
+        kvctl watch --prefix config/ -- ./reload.sh
+
         # Replay a key's changes from revision 42, then follow it
         kvctl watch config/color --from-revision 42
 
@@ -218,7 +221,16 @@ internal static class Examples
         kvctl import keys.ndjson
 
         # Preview making a prefix equal to a file
-        kvctl import appsettings.json --format json --prefix config/web/ --prune --dry-run
+        kvctl import appsettings.json --prefix config/web/ --prune --dry-run
+
+        # Release two layers, unless the prefix has changed since the preview
+        kvctl import base.yaml prod.yaml --prefix config/web/ --prune --if-revision 42
+
+        # Promote staging
+        kvctl copy config/staging/ config/prod/ --prune
+
+        # Start a program with its settings
+        kvctl exec --prefix config/web/ -- ./server
 
         # Move in from Consul
         consul kv export | kvctl import - --format consul

@@ -17,8 +17,9 @@ namespace RaftStore.Kvctl.History;
 internal sealed class BackupRevert(Session session, KeyRange range) : IRevert
 {
     // These are set by PrepareAsync: the prefix's keys in the backup, how the cluster differed, and what to write.
-    private List<StoreEntry> _backup = [];
-    private BackupComparison _previewed = new();
+    private readonly DesiredState _backup = new(range, [], Prunes: true);
+    private readonly HashSet<ByteSequence> _leasedInBackup = [];
+    private Comparison _previewed = new();
     private ImportPlan _plan = null!;
 
     /// <inheritdoc/>
@@ -70,7 +71,7 @@ internal sealed class BackupRevert(Session session, KeyRange range) : IRevert
             cancellationToken
         );
         long revision = await Task.Run(() => Load(archive, catalog, to, cancellationToken), cancellationToken);
-        _previewed = await BackupComparison.ReadAsync(session.Client, range, _backup, cancellationToken);
+        _previewed = await Comparison.ReadAsync(session.Client, _backup, withOldValues: true, cancellationToken);
         if (isOwn && to.Time is { } time && revision == catalog.LastRevision && revision < _previewed.Revision)
         {
             // The backups end before the requested time, and the cluster has changed since. Nothing tells whether those
@@ -82,8 +83,13 @@ internal sealed class BackupRevert(Session session, KeyRange range) : IRevert
             );
         }
 
-        _plan = ImportPlan.Of(_previewed.Changes, unchanged: null) with { MustBeUnchanged = true };
-        await ImportCommand.CheckSizesAsync(session, _plan, cancellationToken);
+        // A key is left alone if it has a lease in the cluster or in the backup.
+        ILookup<bool, ImportChange> hasLease = _previewed.Changes.ToLookup(change =>
+            change.Before?.Lease is not (null or 0) || _leasedInBackup.Contains(change.Key)
+        );
+        _previewed.Leased.AddRange(hasLease[true].Select(change => change.Key));
+        _plan = ImportPlan.Of(hasLease[false], unchanged: null, mustBeUnchanged: true);
+        await BatchWriter.CheckSizesAsync(session, _plan, cancellationToken);
         Preview = new RevertResult
         {
             Applied = false,
@@ -107,24 +113,16 @@ internal sealed class BackupRevert(Session session, KeyRange range) : IRevert
 
     /// <inheritdoc/>
     public IAsyncEnumerable<EntryDifference> ListAsync(int count, CancellationToken cancellationToken) =>
-        _previewed
-            .Changes.OrderBy(change => change.Key)
-            .Select(change => new EntryDifference
-            {
-                Key = change.Key,
-                Before = change.Before,
-                After = change.Value is { } value ? new(change.Key, value) : null,
-            })
-            .ToAsyncEnumerable();
+        _plan.Differences.ToAsyncEnumerable();
 
     /// <inheritdoc/>
     public async Task<RevertResult> ApplyAsync(CancellationToken cancellationToken)
     {
         // The conditions of a transaction cover only its own keys. This covers the whole prefix, for as long as the
         // user took to answer.
-        BackupComparison now = await BackupComparison.ReadAsync(session.Client, range, _backup, cancellationToken);
+        Comparison now = await Comparison.ReadAsync(session.Client, _backup, withOldValues: false, cancellationToken);
         long? revision = null;
-        if (now.HasSameKeysAs(_previewed))
+        if (now.Permanent == _previewed.Permanent)
         {
             HasBegun = true;
             revision = (await BatchWriter.WriteAsync(session, _plan, range.Start, cancellationToken)).Revision;
@@ -191,17 +189,19 @@ internal sealed class BackupRevert(Session session, KeyRange range) : IRevert
         using Kv.Store.KvStore store = restored.Store;
         using Kv.Reads.KvReader reader = store.OpenReader()!;
         KvRange keys = range.IsOneKey ? KvRange.Only(range.Start.Memory) : KvRange.Prefix(range.Start.Memory);
-        _backup =
-        [
-            .. reader
-                .Read(new Kv.RangeQuery(keys))
-                .Items()
-                .Select(item => new StoreEntry(item.Key, item.Value) { Lease = item.Lease }),
-        ];
+        foreach (StoredItem item in reader.Read(new Kv.RangeQuery(keys)).Items())
+        {
+            _backup.Puts.Add(item.Key, item.Value.ToArray());
+            if (item.Lease != 0)
+            {
+                _leasedInBackup.Add(item.Key);
+            }
+        }
+
         if (!session.IsJson)
         {
             session.Note(
-                $"revision {reader.View.Revision} of cluster {catalog.Cluster} has {TextFormat.Count(_backup.Count, "key")} to compare"
+                $"revision {reader.View.Revision} of cluster {catalog.Cluster} has {TextFormat.Count(_backup.Puts.Count, "key")} to compare"
             );
         }
 

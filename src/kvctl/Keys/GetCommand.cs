@@ -7,6 +7,8 @@ namespace RaftStore.Kvctl.Keys;
 /// <summary><c>kvctl get KEY</c>: prints the value, byte for byte.</summary>
 internal static class GetCommand
 {
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(200);
+
     public static Command Create()
     {
         var key = new TextArgument("KEY", "The key.");
@@ -23,6 +25,13 @@ internal static class GetCommand
             "--max-staleness",
             "With --consistency stale: skip nodes that may be further behind than this, such as 2s."
         );
+        var wait = new DurationOption(
+            "--wait",
+            "If the key does not exist, wait this long for it, also through an outage."
+        )
+        {
+            AllowsZero = true,
+        };
         var command = new Command(
             "get",
             "Prints the value of a key, byte for byte. On a terminal, control characters are escaped."
@@ -33,6 +42,7 @@ internal static class GetCommand
             at,
             minRevision,
             maxStaleness,
+            wait,
         };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
@@ -43,17 +53,75 @@ internal static class GetCommand
                 );
             }
 
+            long? found = null;
+            if (wait.GetValue(session) is { } limit)
+            {
+                session.Refuse("with --wait", at);
+                found = await WaitAsync(
+                    session,
+                    Session.KeyBytes("key", key.GetValue(session)),
+                    limit,
+                    cancellationToken
+                );
+            }
+
             ReadOptions read = new()
             {
                 Consistency = session.Consistency,
-                MinRevision = minRevision.GetValue(session) ?? 0,
+                MinRevision = Math.Max(minRevision.GetValue(session) ?? 0, found ?? 0),
                 MaxStaleness = maxStaleness.GetValue(session),
-                Revision = await at.ResolveAsync(session, cancellationToken),
+                Revision = found ?? await at.ResolveAsync(session, cancellationToken),
                 WithLastChange = true,
             };
             return await RunAsync(session, key.GetValue(session), read, meta.GetValue(session), cancellationToken);
         });
         return command;
+    }
+
+    /// <summary>Waits until a key exists, or the time is over. The caller's read then tells absence from an outage.</summary>
+    /// <returns>The revision that created the key, which may be gone again; null to read the newest.</returns>
+    private static async Task<long?> WaitAsync(
+        Session session,
+        byte[] key,
+        TimeSpan limit,
+        CancellationToken cancellationToken
+    )
+    {
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        end.CancelAfter(limit);
+        while (!end.IsCancellationRequested)
+        {
+            try
+            {
+                GetResult now = await session.Client.ReadAsync(
+                    key,
+                    new() { Consistency = session.Consistency },
+                    end.Token
+                );
+                WatchOptions next = new()
+                {
+                    FromRevision = now.Revision + 1,
+                    Only = KeyChangeKind.Put,
+                    KeysOnly = true,
+                };
+                return now.Entry is null
+                    ? (
+                        await session.Client.WatchAsync(KeyRange.Only(key), next, end.Token).FirstAsync(end.Token)
+                    ).Revision
+                    : null;
+            }
+            catch (Exception e)
+                when (e
+                        is OperationCanceledException
+                            or RaftStoreException { IsTransient: true }
+                            or RaftStoreException { Code: RaftStoreErrorCode.Compacted }
+                )
+            {
+                await Task.Delay(RetryDelay, end.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+        }
+
+        return null;
     }
 
     private static async Task<int> RunAsync(

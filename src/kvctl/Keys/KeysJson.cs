@@ -12,11 +12,14 @@ internal sealed record PairOutput(string Key, string? Value, string Encoding)
     public static PairOutput Of(StoreEntry item, bool withValue = true) =>
         Utf8.IsValid(item.Key.Span) && (!withValue || Utf8.IsValid(item.Value.Span))
             ? new(item.Key.ToString(), withValue ? item.Value.ToString() : null, "utf8")
-            : new(
-                Convert.ToBase64String(item.Key.Span),
-                withValue ? Convert.ToBase64String(item.Value.Span) : null,
-                "base64"
-            );
+            : InBase64(item, withValue);
+
+    public static PairOutput InBase64(StoreEntry item, bool withValue = true) =>
+        new(
+            Convert.ToBase64String(item.Key.Span),
+            withValue ? Convert.ToBase64String(item.Value.Span) : null,
+            "base64"
+        );
 
     public static PairOutput OfKey(ByteSequence key) => Of(new StoreEntry(key, default), withValue: false);
 }

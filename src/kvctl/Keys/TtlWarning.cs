@@ -34,23 +34,29 @@ internal static class TtlWarning
                 .Select(entry => entry.Key)
                 .ToHashSetAsync(cancellationToken: cancellationToken);
             leased.IntersectWith(keys);
-            string command = session.Parsed.CommandResult.Command.Name;
-            session.Warn(
-                leased
-                    .Take(KeysShown)
-                    .Select(key =>
-                        $"'{TerminalEscaper.Line(key.Span)}' has a lease; the {command} makes it permanent, and ends its TTL"
-                    )
-            );
-            if (leased.Count > KeysShown)
-            {
-                session.Note($"in all, {leased.Count} keys become permanent");
-            }
+            Note(session, leased);
         }
         catch (Exception e) when (e is RaftStoreException or OperationCanceledException)
         {
             // The account may lack the permission to read, and the outcome of the write must still be reported.
             session.Note("warning: could not check whether this write ends a TTL");
+        }
+    }
+
+    /// <summary>Names keys that have a lease, and are written without one.</summary>
+    public static void Note(Session session, HashSet<ByteSequence> leased)
+    {
+        string command = session.Parsed.CommandResult.Command.Name;
+        session.Warn(
+            leased
+                .Take(KeysShown)
+                .Select(key =>
+                    $"'{TerminalEscaper.Line(key.Span)}' has a lease; the {command} makes it permanent, and ends its TTL"
+                )
+        );
+        if (leased.Count > KeysShown)
+        {
+            session.Note($"in all, {leased.Count} keys become permanent");
         }
     }
 

@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using RaftStore.Client;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 
@@ -7,6 +8,8 @@ namespace RaftStore.Kvctl.Keys;
 /// <summary><c>kvctl txn FILE</c>: executes a transaction in the HTTP API's JSON format.</summary>
 internal static class TxnCommand
 {
+    private const int MaxLeaseReads = 128;
+
     private const string Example = """
         {"encoding":"utf8",
          "compare":[{"key":"stock","target":"value","op":"=","value":"1"}],
@@ -44,13 +47,21 @@ internal static class TxnCommand
             );
             session.Print(Encoding.UTF8.GetString(response.Span) + "\n");
             var result = JsonNode.Parse(response.Span);
-            foreach (string key in ReplacedKeys(request, result))
+            bool isUtf8 = (string?)request?["encoding"] == "utf8";
+            ByteSequence[] replaced =
+            [
+                .. ReplacedKeys(request, result)
+                    .Select(key => (ByteSequence)(isUtf8 ? Encoding.UTF8.GetBytes(key) : Convert.FromBase64String(key)))
+                    .Order(),
+            ];
+
+            // A few keys may lie far apart, so they are read one by one. Thousands would take too many requests.
+            foreach (ByteSequence[] keys in replaced.Chunk(1 + (replaced.Length / MaxLeaseReads)))
             {
-                byte[] bytes =
-                    (string?)request!["encoding"] == "utf8"
-                        ? Encoding.UTF8.GetBytes(key)
-                        : Convert.FromBase64String(key);
-                await TtlWarning.NoteAsync(session, bytes, (long)result!["revision"]!, cancellationToken);
+                KeyRange range = keys is [var only]
+                    ? KeyRange.Only(only)
+                    : KeyRange.Between(keys[0], KeyRange.Only(keys[^1]).End);
+                await TtlWarning.NoteAsync(session, range, (long)result!["revision"]! - 1, keys, cancellationToken);
             }
 
             return succeeded ? ExitCode.Ok : ExitCode.ConditionFailed;

@@ -1,5 +1,6 @@
 using System.ComponentModel;
 using System.Diagnostics;
+using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Locks;
@@ -10,6 +11,11 @@ internal static partial class ChildProcess
     private const int OrphanPollMs = 50;
     private const int BrokenPipeSignal = 13;
     private const int AlarmSignal = 14;
+
+    private const int NoSuchProgram = 127;
+
+    /// <summary>SIG_DFL.</summary>
+    private const nint DefaultHandler = 0;
 
     /// <summary>SIG_IGN.</summary>
     private const nint IgnoreHandler = 1;
@@ -26,6 +32,56 @@ internal static partial class ChildProcess
     private static int UserSignal2 => OperatingSystem.IsLinux() ? 12 : 31;
 
     private static int TerminalStopSignal => OperatingSystem.IsLinux() ? 20 : 18;
+
+    /// <summary>Checks a program and its arguments, as the user typed them.</summary>
+    /// <exception cref="UsageException">The program would get other arguments or variables than kvctl did.</exception>
+    public static ProcessStartInfo Describe(string[] words)
+    {
+        if (words[0].Length == 0)
+        {
+            throw new UsageException("COMMAND is empty; name a program after --");
+        }
+
+        // .NET replaces invalid bytes.
+        Array.ForEach(words, word => Session.Utf8Bytes("argument of COMMAND", word));
+        ProcessStartInfo start = new(words[0], words[1..]);
+        foreach ((string name, string? value) in start.Environment)
+        {
+            if ($"{name}={value}".Contains('\uFFFD'))
+            {
+                throw new UsageException(
+                    $"the variable {name} is not valid UTF-8, so COMMAND cannot get it. Unset it, or set it within COMMAND"
+                );
+            }
+        }
+
+        return start;
+    }
+
+    /// <summary>Says why a program cannot be run, and returns the exit code that shells use for that.</summary>
+    public static int ReportCannotRun(Session session, string file, Win32Exception failure)
+    {
+        session.Note($"'{file}' cannot be run: {Marshal.GetPInvokeErrorMessage(failure.NativeErrorCode)}");
+        if (OperatingSystem.IsWindows())
+        {
+            session.Note("for a built-in command or a script, name its shell, as in cmd /c dir or pwsh -File job.ps1");
+        }
+
+        return NoSuchProgram;
+    }
+
+    /// <summary>Becomes the program, which so gets the signals and gives the exit code. Not for Windows.</summary>
+    /// <exception cref="Win32Exception">The program cannot be run.</exception>
+    public static void ReplaceThisProcess(ProcessStartInfo start)
+    {
+        SetHandler(BrokenPipeSignal, DefaultHandler);
+        _ = Execute(
+            ProgramPath.Find(start.FileName),
+            [start.FileName, .. start.ArgumentList, null],
+            [.. start.Environment.Select(variable => $"{variable.Key}={variable.Value}"), null]
+        );
+        throw new Win32Exception(Marshal.GetLastPInvokeError());
+    }
 
     /// <summary>Starts a program, and waits until it has ended.</summary>
     /// <param name="interrupted">
@@ -176,6 +232,9 @@ internal static partial class ChildProcess
 
         return Process.Start(start)!;
     }
+
+    [LibraryImport("libc", EntryPoint = "execve", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
+    private static partial int Execute(string path, string?[] arguments, string?[] variables);
 
     [LibraryImport("libc", EntryPoint = "signal")]
     private static partial nint SetHandler(int signal, nint handler);

@@ -17,9 +17,6 @@ internal static class LockCommand
     /// <summary>How long the command waits silently before it prints what it is waiting for.</summary>
     private static readonly TimeSpan NoticeDelay = TimeSpan.FromSeconds(2);
 
-    /// <summary>The exit code that shells use for a program that cannot be run.</summary>
-    private const int NoSuchProgram = 127;
-
     public static Command Create()
     {
         var name = new TextArgument("NAME", "The lock's name.");
@@ -45,17 +42,9 @@ internal static class LockCommand
         };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
-            string[]? words = session.Parsed.GetValue(program);
-            if (words is ["", ..])
-            {
-                throw new UsageException("COMMAND is empty; name a program after --");
-            }
-
-            if (words is [_, ..])
-            {
-                RefuseInvalidUtf8(words);
-            }
-
+            ProcessStartInfo? start = session.Parsed.GetValue(program) is [_, ..] words
+                ? ChildProcess.Describe(words)
+                : null;
             if (name.GetValue(session) is "list" or "ls" && !session.Parsed.Tokens.Any(token => token.Value == "--"))
             {
                 throw new UsageException(
@@ -76,9 +65,9 @@ internal static class LockCommand
                 return ExitCode.NotFound;
             }
 
-            if (words is [var file, .. var arguments])
+            if (start is not null)
             {
-                return await RunAsync(session, held, file, arguments, cancellationToken);
+                return await RunAsync(session, held, start, cancellationToken);
             }
 
             return await HoldAsync(session, held, $"{held.Fence}\n", cancellationToken);
@@ -122,14 +111,14 @@ internal static class LockCommand
     }
 
     /// <summary>
-    /// Checks the command line of <c>kvctl lock</c>. Without a <c>--</c> before COMMAND, the parser would take some of
-    /// its arguments for kvctl's own.
+    /// Checks the command line of <c>kvctl lock</c> and <c>exec</c>. Without a <c>--</c> before COMMAND, the parser would
+    /// take some of its arguments for kvctl's own.
     /// </summary>
     /// <returns>The error, or null. It is also null for any other command.</returns>
     public static string? FindAmbiguity(ParseResult parsed)
     {
         if (
-            parsed.CommandResult.Command.Name != "lock"
+            parsed.CommandResult.Command.Name is not ("lock" or "exec")
             || parsed.GetResult("COMMAND")?.Tokens is not [var first, ..] words
         )
         {
@@ -139,25 +128,8 @@ internal static class LockCommand
         // If more words were typed from COMMAND on than COMMAND received, the parser has taken some of them.
         int typedWords = parsed.Tokens.SkipWhile(token => !ReferenceEquals(token, first)).Count();
         return typedWords > words.Count
-            ? $"some arguments after '{first.Value}' could be kvctl's own; write kvctl lock NAME [options] -- COMMAND"
+            ? $"some arguments after '{first.Value}' could be kvctl's own; write kvctl {(parsed.CommandResult.Command.Name == "lock" ? "lock NAME" : "exec")} [options] -- COMMAND"
             : null;
-    }
-
-    /// <summary>
-    /// .NET replaces invalid bytes, so COMMAND would get other arguments or variables than kvctl did.
-    /// </summary>
-    private static void RefuseInvalidUtf8(string[] words)
-    {
-        Array.ForEach(words, word => Session.Utf8Bytes("argument of COMMAND", word));
-        foreach ((string name, string? value) in new ProcessStartInfo().Environment)
-        {
-            if ($"{name}={value}".Contains('\uFFFD'))
-            {
-                throw new UsageException(
-                    $"the variable {name} is not valid UTF-8, so COMMAND cannot get it. Unset it, or set it within COMMAND"
-                );
-            }
-        }
     }
 
     private static (DurationOption Ttl, DurationOption Wait) CreateOptions() =>
@@ -253,18 +225,15 @@ internal static class LockCommand
     private static async Task<int> RunAsync(
         Session session,
         ILockHandle held,
-        string file,
-        string[] arguments,
+        ProcessStartInfo start,
         CancellationToken cancellationToken
     )
     {
+        string file = start.FileName;
         Orphans? orphans = session.Io.OwnsProcess && OperatingSystem.IsLinux() ? new() : null;
         try
         {
-            ProcessStartInfo start = new(file, arguments)
-            {
-                Environment = { [Session.FenceVariable] = held.Fence.ToString() },
-            };
+            start.Environment[Session.FenceVariable] = held.Fence.ToString();
             int? code = await ChildProcess.RunAsync(start, interrupted: cancellationToken, held.Lost, orphans);
             if (code is not null && !await WasRemovedAsync(session, held))
             {
@@ -276,15 +245,7 @@ internal static class LockCommand
         }
         catch (Win32Exception exception)
         {
-            session.Note($"'{file}' cannot be run: {Marshal.GetPInvokeErrorMessage(exception.NativeErrorCode)}");
-            if (OperatingSystem.IsWindows())
-            {
-                session.Note(
-                    "for a built-in command or a script, name its shell, as in cmd /c dir or pwsh -File job.ps1"
-                );
-            }
-
-            return NoSuchProgram;
+            return ChildProcess.ReportCannotRun(session, file, exception);
         }
         catch (AggregateException)
         {

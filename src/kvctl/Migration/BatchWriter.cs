@@ -5,7 +5,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Migration;
 
-/// <summary>Writes the changes of an import or of a revert from a backup.</summary>
+/// <summary>Writes the changes of an import, a copy, or a revert from a backup.</summary>
 internal static class BatchWriter
 {
     /// <summary>
@@ -25,7 +25,7 @@ internal static class BatchWriter
     {
         ProgressTimer timer = new();
         long total = plan.Puts + plan.Deletes;
-        BatchPipeline pipeline = new(batch => CommitAsync(session, batch, plan.MustBeUnchanged, cancellationToken));
+        BatchPipeline pipeline = new(batch => CommitAsync(session, batch, plan, cancellationToken));
         try
         {
             foreach (List<ImportChange> batch in plan.Batches)
@@ -33,17 +33,28 @@ internal static class BatchWriter
                 // The first transaction goes alone, because an undo returns to the revision before it. So does one with
                 // conditions: nothing may follow if they fail, and a delete must not overtake a put.
                 bool isFirst = pipeline.Revision is null;
-                bool hasConditions = plan.MustBeUnchanged || batch.Exists(change => change.Value is null);
+                bool hasConditions =
+                    plan.MustBeUnchanged || plan.Guard is not null || batch.Exists(change => change.Value is null);
                 if (!isFirst && !hasConditions)
                 {
                     await pipeline.SendAsync(batch);
                 }
                 else if (!await pipeline.CommitAloneAsync(batch))
                 {
-                    session.Note(
-                        $"stopped after {Progress()}, because one of the keys has just changed. Run the same command again"
-                    );
+                    if (!plan.IsAtomic)
+                    {
+                        session.Note(
+                            $"stopped after {Progress()}, because one of the keys has just changed. Run the same command again"
+                        );
+                    }
+
                     return (false, null);
+                }
+
+                // The next batch must not take this one for somebody else's change.
+                if (plan.Guard is { } guard)
+                {
+                    plan = plan with { Guard = (guard.Range, pipeline.Revision!.Value) };
                 }
 
                 // Say how to undo the run right after its first batch, because it may stop at any later one.
@@ -84,36 +95,73 @@ internal static class BatchWriter
         string Progress() => $"{pipeline.Done} of {TextFormat.Count(total, "change")}";
     }
 
+    /// <summary>
+    /// Finds a key or a value that the cluster would refuse, so that the import does not stop halfway.
+    /// </summary>
+    public static async Task CheckSizesAsync(Session session, ImportPlan plan, CancellationToken cancellationToken)
+    {
+        ClusterSettings settings;
+        try
+        {
+            settings = await session.Client.Maintenance.SettingsAsync(cancellationToken: cancellationToken);
+        }
+        catch (RaftStoreException refused) when (refused.Status == 403)
+        {
+            // An account may import without permission to read the settings.
+            return;
+        }
+
+        long Limit(string name) => long.TryParse(settings[name], out long bytes) ? bytes : long.MaxValue;
+        long maxKeyBytes = Limit("keyBytesMax");
+        long maxValueBytes = Limit("valueBytesMax");
+        if (
+            plan.Changes.FirstOrDefault(change =>
+                change.Value is { } value && (change.Key.Length > maxKeyBytes || value.Length > maxValueBytes)
+            ) is
+            { } large
+        )
+        {
+            string limit =
+                large.Key.Length > maxKeyBytes ? $"keyBytesMax, {maxKeyBytes}" : $"valueBytesMax, {maxValueBytes}";
+            throw new UsageException(
+                $"'{TerminalEscaper.Line(large.Key.Span)}' exceeds the setting {limit} bytes. Leave it out, or see kvctl settings set"
+            );
+        }
+    }
+
     /// <summary>Applies changes that fit into one transaction. A key that has a lease is never deleted.</summary>
-    /// <param name="mustBeUnchanged">True to require that no key has changed since it was compared.</param>
     /// <returns>The revision; null if a condition failed.</returns>
     private static async Task<long?> CommitAsync(
         Session session,
         List<ImportChange> batch,
-        bool mustBeUnchanged,
+        ImportPlan plan,
         CancellationToken cancellationToken
     )
     {
-        if (!mustBeUnchanged && batch is [{ Value: { } only } put])
+        TxnBuilder transaction = session.Client.Txn();
+        if (plan.MustBeUnchanged || plan.Guard is not null)
+        {
+            // Otherwise a retry after a lost response would mistake our own write for a conflict.
+            transaction.WithIdempotencyKey(FreshKey.Create());
+        }
+        else if (batch is [{ Value: { } only } put])
         {
             // Send a plain put, because a single value may exceed the size limit of a transaction.
             return (await session.Client.PutAsync(put.Key, only, cancellationToken: cancellationToken)).Revision;
         }
 
-        TxnBuilder transaction = session.Client.Txn();
-        if (mustBeUnchanged)
+        if (plan.Guard is var (range, revision))
         {
-            // Otherwise a retry after a lost response would mistake our own write for a conflict.
-            transaction.WithIdempotencyKey(FreshKey.Create());
+            transaction.IfUnchangedSince(range, revision);
         }
 
         foreach (ImportChange change in batch)
         {
-            if (mustBeUnchanged)
+            if (plan.MustBeUnchanged)
             {
                 transaction.IfRevision(change.Key, change.Before?.ModRevision ?? 0);
             }
-            else if (change.Value is null)
+            else if (change.Value is null && plan.Guard is null)
             {
                 transaction.IfLease(change.Key, lease: 0);
             }
@@ -128,6 +176,23 @@ internal static class BatchWriter
             }
         }
 
-        return await transaction.CommitAsync(cancellationToken) is { Succeeded: true } result ? result.Revision : null;
+        try
+        {
+            return await transaction.CommitAsync(cancellationToken) is { Succeeded: true } result
+                ? result.Revision
+                : null;
+        }
+        catch (RaftStoreException lost)
+            when (lost.Code == RaftStoreErrorCode.ResultForgotten && lost.Revision is not null)
+        {
+            // The write was applied, but its response was too long to keep for the retry.
+            return lost.Revision;
+        }
+        catch (RaftStoreException refused) when (refused.Code == RaftStoreErrorCode.ValueTooLarge && plan.IsAtomic)
+        {
+            // The cluster does not name the key.
+            await CheckSizesAsync(session, plan, cancellationToken);
+            throw;
+        }
     }
 }

@@ -11,20 +11,27 @@ internal static class ConsulFormat
     /// <summary>Reads the keys. A folder is a key that ends with a slash, and is imported like any other.</summary>
     /// <param name="warn">Called once if keys have flags.</param>
     /// <exception cref="UsageException">The file has another shape.</exception>
-    public static List<ImportChange> Read(JsonFile file, Action<string> warn)
+    public static List<ImportChange> Read(SourceText text, Action<string> warn)
     {
-        if (file.Root.ValueKind != JsonValueKind.Array)
-        {
-            throw file.ErrorAt(
-                file.Root,
-                "is not an array, as consul kv export writes it; for a nested document, use --format json"
-            );
-        }
+        List<(ImportChange Put, ulong Flags)> entries = [];
+        text.ReadJson(
+            (ref reader) =>
+            {
+                if (reader.TokenType != JsonTokenType.StartArray)
+                {
+                    throw new InvalidDataException(
+                        "is not an array, as consul kv export writes it; for a nested document, use --format json"
+                    );
+                }
 
-        List<(ImportChange Put, ulong Flags)> entries =
-        [
-            .. file.Root.EnumerateArray().Select(item => Parse(file, item)),
-        ];
+                while (reader.Read() && reader.TokenType != JsonTokenType.EndArray)
+                {
+                    // A copy reads the item, so that an error names its start.
+                    entries.Add(Parse(reader));
+                    reader.Skip();
+                }
+            }
+        );
         if (entries.FindAll(entry => entry.Flags != 0) is [var first, ..] flagged)
         {
             warn(
@@ -36,21 +43,22 @@ internal static class ConsulFormat
         return entries.ConvertAll(entry => entry.Put);
     }
 
-    private static (ImportChange Put, ulong Flags) Parse(JsonFile file, JsonElement item)
+    private static (ImportChange Put, ulong Flags) Parse(Utf8JsonReader reader)
     {
         try
         {
+            var item = JsonElement.ParseValue(ref reader);
             JsonElement value = item.GetProperty("value");
             ImportChange put = new(
                 item.GetProperty("key").GetString() ?? "",
                 value.ValueKind == JsonValueKind.Null ? [] : value.GetBytesFromBase64()
             );
             ulong flags = item.TryGetProperty("flags", out JsonElement number) ? number.GetUInt64() : 0;
-            return put.Fault is { } fault ? throw file.ErrorAt(item, fault) : (put, flags);
+            return put.Fault is { } fault ? throw new InvalidDataException(fault) : (put, flags);
         }
         catch (Exception e) when (e is KeyNotFoundException or InvalidOperationException or FormatException)
         {
-            throw file.ErrorAt(item, "is not an object with \"key\", numeric \"flags\" and a base64 \"value\"");
+            throw new InvalidDataException("is not an object with \"key\", numeric \"flags\" and a base64 \"value\"");
         }
     }
 }

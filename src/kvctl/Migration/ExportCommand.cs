@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using RaftStore.Client;
 using RaftStore.Kvctl.Keys;
 using RaftStore.Kvctl.Sessions;
@@ -7,10 +8,13 @@ using RaftStore.Storage.Files;
 namespace RaftStore.Kvctl.Migration;
 
 /// <summary>
-/// <c>kvctl export [PREFIX]</c>: keys and values as lines of JSON or as one nested document, for <c>import</c>.
+/// <c>kvctl export [PREFIX]</c>: keys and values as lines of JSON, or as a file of settings, for <c>import</c>.
 /// </summary>
 internal static class ExportCommand
 {
+    /// <summary>A longer value is written as base64, because its escapes could make a line too long to import.</summary>
+    private const int MaxTextBytes = 3 << 20;
+
     public static Command Create()
     {
         var prefix = new OptionalArgument("PREFIX", "Export the keys that begin with this. Default: all, also for -.")
@@ -18,14 +22,16 @@ internal static class ExportCommand
             DefaultValueFactory = _ => "",
         };
         Option<string> format = FileFormat.CreateOption(
-            "ndjson: a JSON object per line, for any keys. json: one nested document such as appsettings.json, without the prefix.",
+            "ndjson: a JSON object per line, for any keys. That is the default. json or yaml: a nested document such as appsettings.json. env: NAME=VALUE lines. These three leave out the prefix.",
             FileFormat.Ndjson,
-            FileFormat.Json
+            FileFormat.Json,
+            FileFormat.Yaml,
+            FileFormat.Env
         );
         MomentOption at = SharedOptions.At("Export the keys");
         var command = new Command(
             "export",
-            "Exports keys and values as JSON. Writes them to standard output, all as of one revision. kvctl import reads them, also into another cluster. "
+            "Exports keys and values. Writes them to standard output, all as of one revision. kvctl import reads them, also into another cluster. "
                 + "Keys with a TTL or a lease, locks and old versions are left out; for a full backup, see snapshot save."
         )
         {
@@ -35,47 +41,32 @@ internal static class ExportCommand
         };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
-            bool isNested = session.Parsed.GetValue(format) == FileFormat.Json;
+            string chosen = session.Parsed.GetValue(format) ?? FileFormat.Ndjson;
 
             // Other commands take - for standard output. A user who writes it here wants all keys, and must not get
             // an empty backup.
             string given = prefix.GetValue(session)!;
             byte[] common = session.PrefixBytes(given == StandardStreams.Dash ? "" : given);
-            if (isNested)
+            if (FileFormat.HasSettings(chosen))
             {
                 common = FileFormat.AsFolder(session, common);
             }
 
-            NestedJsonWriter? document = isNested ? new(common.Length) : null;
-            ListOptions options = new()
-            {
-                Consistency = session.Consistency,
-                Revision = await at.ResolveAsync(session, cancellationToken),
-            };
+            List<StoreEntry> settings = [];
             long keys = 0;
-            long leased = 0;
             ProgressTimer progress = new();
-            IAsyncEnumerable<ListPage> pages = session.Client.ListPagesAsync(
-                KeyRange.Prefix(common),
-                options,
-                cancellationToken
-            );
-            await foreach (StoreEntry item in pages.SelectMany(page => page.Entries))
+            long? revision = await at.ResolveAsync(session, cancellationToken);
+            await foreach (StoreEntry item in ListPermanentAsync(session, common, revision, cancellationToken))
             {
-                // An import would make such a key permanent: a dead process would keep its registration or lock.
-                if (item.Lease != 0)
+                if (FileFormat.HasSettings(chosen))
                 {
-                    leased++;
-                    continue;
-                }
-
-                if (document is null)
-                {
-                    session.Io.Write(Json.Line(PairOutput.Of(item), KeysJson.Default.PairOutput));
+                    settings.Add(item);
                 }
                 else
                 {
-                    document.Add(item);
+                    PairOutput pair =
+                        item.Value.Length > MaxTextBytes ? PairOutput.InBase64(item) : PairOutput.Of(item);
+                    session.Io.Write(Json.Line(pair, KeysJson.Default.PairOutput));
                 }
 
                 keys++;
@@ -85,15 +76,67 @@ internal static class ExportCommand
                 }
             }
 
-            document?.WriteTo(session.Io.Output);
+            WriteSettings(session.Io, chosen, settings, common.Length);
             session.Note($"exported {TextFormat.Count(keys, "key")}");
-            if (leased > 0)
-            {
-                session.Note($"left out {TextFormat.Count(leased, "key")} with a TTL or a lease");
-            }
-
             return ExitCode.Ok;
         });
         return command;
+    }
+
+    /// <summary>
+    /// Lists the keys of a prefix at one revision, and says how many it leaves out because they have a lease. An import
+    /// or a copy would make those permanent: a dead process would keep its registration or lock.
+    /// </summary>
+    /// <param name="revision">Null for the newest.</param>
+    public static async IAsyncEnumerable<StoreEntry> ListPermanentAsync(
+        Session session,
+        byte[] prefix,
+        long? revision,
+        [EnumeratorCancellation] CancellationToken cancellationToken
+    )
+    {
+        ListOptions options = new() { Consistency = session.Consistency, Revision = revision };
+        long leased = 0;
+        await foreach (
+            StoreEntry item in session
+                .Client.ListPagesAsync(KeyRange.Prefix(prefix), options, cancellationToken)
+                .SelectMany(page => page.Entries)
+        )
+        {
+            if (item.Lease == 0)
+            {
+                yield return item;
+            }
+            else
+            {
+                leased++;
+            }
+        }
+
+        if (leased > 0)
+        {
+            session.Note($"left out {TextFormat.Count(leased, "key")} with a TTL or a lease");
+        }
+    }
+
+    /// <summary>Writes nothing if the format cannot hold one of the settings.</summary>
+    private static void WriteSettings(CommandIo io, string format, List<StoreEntry> settings, int prefixBytes)
+    {
+        if (format == FileFormat.Env)
+        {
+            io.Write(string.Concat(EnvFormat.ToVariables(settings, prefixBytes).Select(EnvFormat.ToLine)));
+            return;
+        }
+
+        NestedJsonWriter document = new(prefixBytes);
+        settings.ForEach(document.Add);
+        if (format == FileFormat.Yaml)
+        {
+            io.Write(YamlWriter.Write(document.ToDocument()));
+        }
+        else if (format == FileFormat.Json)
+        {
+            document.WriteTo(io.Output);
+        }
     }
 }

@@ -9,10 +9,40 @@ internal static class FileFormat
     public const string Ndjson = "ndjson";
     public const string Json = "json";
     public const string Consul = "consul";
+    public const string Yaml = "yaml";
+    public const string Env = "env";
+    public const string Dir = "dir";
 
-    /// <param name="formats">The accepted formats. The first is the default.</param>
+    /// <param name="formats">The accepted formats.</param>
     public static Option<string> CreateOption(string description, params string[] formats) =>
-        SharedOptions.Text("--format", string.Join('|', formats), formats[0], description).AcceptOnlyFromAmong(formats);
+        new TextOption("--format", "FORMAT", description).AcceptOnlyFromAmong(formats);
+
+    /// <summary>The format of a file if <c>--format</c> is not given.</summary>
+    public static string Of(string path) =>
+        Path.GetExtension(path).ToUpperInvariant() switch
+        {
+            _ when Directory.Exists(path) => Dir,
+            ".JSON" => Json,
+            ".YAML" or ".YML" => Yaml,
+            ".ENV" => Env,
+            _ => Ndjson,
+        };
+
+    /// <summary>True if a file has settings, whose names are relative and ignore case. Otherwise it has keys.</summary>
+    public static bool HasSettings(string format) => format is not (Ndjson or Consul);
+
+    /// <summary>
+    /// The largest file, in bytes. A parser needs many times that much memory, so that the limits of a file of settings
+    /// keep an import below 256 MiB.
+    /// </summary>
+    public static long MaxBytesOf(string format) =>
+        format switch
+        {
+            Ndjson => long.MaxValue,
+            Consul => 256 << 20,
+            Json => SettingList.MaxBytes,
+            _ => 4 << 20,
+        };
 
     /// <summary>
     /// Adds a slash to a prefix that does not end with a separator. Otherwise <c>config/web</c> would run into the

@@ -7,16 +7,17 @@ namespace RaftStore.Kvctl.Migration;
 /// <param name="Value">The new value; null to delete the key.</param>
 internal sealed record ImportChange(ByteSequence Key, byte[]? Value)
 {
-    /// <summary>
-    /// An upper bound on the JSON that surrounds one operation and its comparison in a transaction, in bytes.
-    /// </summary>
-    private const int OverheadBytes = 128;
+    /// <summary>An upper bound on the encoding of one operation or comparison in a transaction, in bytes.</summary>
+    private const int OverheadBytes = 48;
 
-    /// <summary>The entry that the change replaces. Only a dry run and a revert keep it.</summary>
+    /// <summary>The entry that the change replaces; null if the key is new, or was not compared.</summary>
     public StoreEntry? Before { get; init; }
 
-    /// <summary>The size in a transaction, in bytes. A delete has its key twice, because it has a comparison.</summary>
-    public long Bytes => OverheadBytes + Key.Length + (Value?.Length ?? Key.Length);
+    /// <summary>The size in a transaction, in bytes. A delete has a comparison.</summary>
+    public long Bytes => OverheadBytes + Key.Length + (Value?.Length ?? ComparisonBytes);
+
+    /// <summary>The size of a comparison of the key in a transaction, in bytes.</summary>
+    public long ComparisonBytes => OverheadBytes + Key.Length;
 
     /// <summary>
     /// Why no cluster accepts this change, as the end of a sentence; null if the sizes are within the fixed limits.

@@ -6,25 +6,31 @@ using RaftStore.Kvctl.Terminal;
 namespace RaftStore.Kvctl.Migration;
 
 /// <summary>
-/// <c>kvctl import FILE</c>: checks the file, compares it with the store, and then shows or applies the changes.
+/// <c>kvctl import FILE...</c>: checks and merges the files, and then loads or releases their keys.
 /// </summary>
 internal static class ImportCommand
 {
-    private const int LeasedKeysShown = 10;
-
     private const string Description =
-        "Imports keys and values from a file. Existing keys are replaced; others stay, unless you give --prune. A malformed file changes nothing. Up to 128 "
-        + "changes and 4 MiB are applied atomically, as one revision. If a larger import stops halfway, run it again.\n\n"
-        + "An import of ndjson into a store without keys or history first raises the revision, so that migrated clients read everything again.";
+        "Imports keys or settings from files. Later files override earlier ones. Existing keys are replaced; others stay, unless you give --prune. A malformed "
+        + "file changes nothing. The changes are one revision, and may be up to 16384 keys and 4 MiB.\n\n"
+        + "One ndjson file without --prune or --if-revision is a bulk load: it writes every key, in batches if it must. In a store without keys or history it "
+        + "first raises the revision, so that migrated clients read everything again.";
 
     public static Command Create()
     {
-        var file = new TextArgument("FILE", "The file. - reads it from standard input.");
+        var files = new Argument<string[]>("FILE")
+        {
+            Description = "The files or directories. - is standard input.",
+            Arity = ArgumentArity.OneOrMore,
+        };
         Option<string> format = FileFormat.CreateOption(
-            "ndjson: a JSON object per line, with \"key\", \"value\" and \"encoding\" (utf8 or base64), as kvctl export writes it. json: one nested document "
-                + "such as appsettings.json. consul: the output of consul kv export.",
+            "json or yaml: a nested document such as appsettings.json. env: NAME=VALUE lines. dir: a file for each key. consul: the output of consul kv export. "
+                + "ndjson: the output of kvctl export. Default: by the name's ending, or else ndjson.",
             FileFormat.Ndjson,
             FileFormat.Json,
+            FileFormat.Yaml,
+            FileFormat.Env,
+            FileFormat.Dir,
             FileFormat.Consul
         );
         TextOption prefix = SharedOptions.Text(
@@ -33,240 +39,137 @@ internal static class ImportCommand
             "",
             "Put the file's keys under this prefix; a missing / is added. Keys of ndjson and consul files that already begin with it keep their names."
         );
-        var dryRun = new FlagOption("--dry-run", "Show the changes as a diff, and write nothing.");
-        var prune = new FlagOption(
-            "--prune",
-            "Delete the keys under --prefix that the file does not have. Keys with a lease stay."
-        );
-        var command = new Command("import", Description) { file, format, prefix, dryRun, prune };
-        command.SetAction(isWrite: true, (session, cancellationToken) =>
+        ReleaseOptions options = new();
+        var command = new Command("import", Description) { files, format, prefix };
+        options.AddTo(command);
+        command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
-            byte[] common = session.PrefixBytes(prefix.GetValue(session)!);
-            ImportOptions options = new(
-                file.GetValue(session),
-                session.Parsed.GetValue(format)!,
-                common,
-                dryRun.GetValue(session),
-                prune.GetValue(session)
-            );
-            return RunAsync(session, options, cancellationToken);
+            options.Check(session);
+            byte[] folder = FileFormat.AsFolder(session, session.PrefixBytes(prefix.GetValue(session)!));
+            if (folder is [] && CoversPrefix(session, options))
+            {
+                throw new UsageException(
+                    $"{(options.Prune.GetValue(session) ? "--prune" : "--if-revision")} needs a --prefix; without one it would cover the whole store"
+                );
+            }
+
+            List<ImportFile> read = [];
+            try
+            {
+                foreach (string path in session.Parsed.GetValue(files)!)
+                {
+                    read.Add(new(session, path, session.Parsed.GetValue(format) ?? FileFormat.Of(path)));
+                    await read[^1].ReadAsync(folder, cancellationToken);
+                }
+
+                return await RunAsync(session, read, folder, options, cancellationToken);
+            }
+            finally
+            {
+                read.ForEach(file => file.Dispose());
+            }
         });
         return command;
     }
 
-    private static async Task<int> RunAsync(Session session, ImportOptions options, CancellationToken cancellationToken)
-    {
-        if (options is { Prunes: true, Prefix: [] })
-        {
-            throw new UsageException(
-                "--prune needs a --prefix; without one it would delete every other key of the store"
-            );
-        }
+    private static bool CoversPrefix(Session session, ReleaseOptions options) =>
+        options.Prune.GetValue(session) || options.IfRevision.GetValue(session) is not null;
 
-        await using Stream input = await SeekableInput.OpenAsync(
-            options.Path,
-            session.Io.Input,
-            () => TemporaryFile.Create(),
-            cancellationToken
-        );
-        var file = ImportFile.Read(session, input, options, cancellationToken);
-        if (options.Prunes && file.Count == 0)
-        {
-            // This is what a pipe delivers if the program before it has failed.
-            throw new UsageException(
-                $"{options.What} has no keys, so --prune would delete the whole prefix. If you want that, use kvctl del --prefix"
-            );
-        }
-
-        // A plain import of ndjson skips the comparison. So it needs neither memory for the whole file nor permission
-        // to read.
-        ImportPlan plan =
-            options is { Format: FileFormat.Ndjson, IsDryRun: false, Prunes: false } || file.Count == 0
-                ? new(file.Puts, file.Count, Deletes: 0, Unchanged: null)
-                : await CompareAsync(session, file, options, cancellationToken);
-
-        // An atomic import needs no size check: if anything is too large, the cluster refuses all of it.
-        if (options.IsDryRun || !plan.IsAtomic)
-        {
-            await CheckSizesAsync(session, plan, cancellationToken);
-        }
-
-        if (options.Format == FileFormat.Ndjson && file.Count > 0)
-        {
-            // Clients that move here from another store must not see the revision go back.
-            await BumpIfMigratingAsync(session, options.IsDryRun, cancellationToken);
-        }
-
-        if (plan.Puts > 0)
-        {
-            await TtlWarning.NoteAsync(
-                session,
-                file.FindBounds(),
-                revision: null,
-                plan.Changes.Select(change => change.Key),
-                cancellationToken
-            );
-        }
-
-        if (options.IsDryRun)
-        {
-            Preview(session, plan);
-            return ExitCode.Ok;
-        }
-
-        if (!plan.IsAtomic)
-        {
-            session.Note($"this import is not atomic, so readers will see it in parts: {ImportPlan.Limits}");
-        }
-
-        (bool isComplete, long? revision) = await BatchWriter.WriteAsync(session, plan, file.Prefix, cancellationToken);
-        if (!isComplete)
-        {
-            return ExitCode.ConditionFailed;
-        }
-
-        session.Print(
-            new(plan.Puts, plan.Deletes, plan.Unchanged, plan.IsAtomic, revision),
-            MigrationJson.Default.ImportOutput,
-            $"imported {Summarize(plan, "deleted")}{(plan.Unchanged is null || revision is null ? "" : $", revision {revision}")}\n"
-        );
-        return ExitCode.Ok;
-    }
-
-    /// <summary>
-    /// Finds the changes that make the store match the file. If the file has a key twice, its last value counts.
-    /// </summary>
-    private static async Task<ImportPlan> CompareAsync(
+    private static async Task<int> RunAsync(
         Session session,
-        ImportFile file,
-        ImportOptions options,
+        List<ImportFile> files,
+        byte[] folder,
+        ReleaseOptions options,
         CancellationToken cancellationToken
     )
     {
-        // Start with a put for each key of the file. Then drop the puts that change nothing, and add the deletes.
-        Dictionary<ByteSequence, ImportChange> changes = file
-            .Puts.Reverse()
-            .DistinctBy(put => put.Key)
-            .ToDictionary(put => put.Key);
-        KeyRange range = options.Prunes ? KeyRange.Prefix(file.Prefix) : file.FindBounds();
-        long unchanged = 0;
-        long notPruned = 0;
-        await foreach (
-            StoreEntry stored in session
-                .Client.ListPagesAsync(range, options: null, cancellationToken)
-                .SelectMany(page => page.Entries)
-        )
+        bool isDryRun = options.DryRun.GetValue(session);
+        bool prunes = options.Prune.GetValue(session);
+        IEnumerable<ImportChange> puts = files.SelectMany(file => file.Puts);
+        long count = files.Sum(file => file.Count);
+        bool isBulkLoad = files is [{ Format: FileFormat.Ndjson }] && !CoversPrefix(session, options);
+        (KeyRange bounds, ByteSequence common) = FindBounds(puts);
+        Release release = new(session, options, folder is [] ? common : folder, cancellationToken)
         {
-            // Only the diff of a dry run needs the old values, so a real import does not keep them in memory.
-            StoreEntry? before = options.IsDryRun ? stored : null;
-            if (changes.TryGetValue(stored.Key, out ImportChange? put) && stored.Value.Span.SequenceEqual(put.Value))
-            {
-                changes.Remove(put.Key);
-                unchanged++;
-            }
-            else if (put is not null)
-            {
-                changes[put.Key] = put with { Before = before };
-            }
-            else if (options.Prunes && stored.Lease == 0)
-            {
-                changes[stored.Key] = new(stored.Key, Value: null) { Before = before };
-            }
-            else if (options.Prunes)
-            {
-                notPruned++;
-                if (notPruned <= LeasedKeysShown)
-                {
-                    session.Note($"'{TerminalEscaper.Line(stored.Key.Span)}' has a lease, so it is not pruned");
-                }
-            }
+            MayBatch = isBulkLoad,
+        };
+        if (isBulkLoad && count > 0)
+        {
+            // Clients that move here from another store must not see the revision go back.
+            await BumpIfMigratingAsync(session, isDryRun, cancellationToken);
         }
 
-        if (notPruned > LeasedKeysShown)
+        // A bulk load skips the comparison. So it needs neither memory for the whole file nor permission to read.
+        if (isBulkLoad && !isDryRun)
         {
-            session.Note($"keys with a lease, in all: {notPruned} not pruned");
+            await TtlWarning.NoteAsync(session, bounds, revision: null, puts.Select(put => put.Key), cancellationToken);
+            return await release.WriteAsync(new(puts, count, Deletes: 0, Unchanged: null));
         }
 
-        return ImportPlan.Of(changes.Values, unchanged);
-    }
-
-    /// <summary>
-    /// Finds a key or a value that the cluster would refuse, so that the import does not stop halfway.
-    /// </summary>
-    public static async Task CheckSizesAsync(Session session, ImportPlan plan, CancellationToken cancellationToken)
-    {
-        ClusterSettings settings;
-        try
+        bool areSettings = files.Exists(file => FileFormat.HasSettings(file.Format));
+        Dictionary<ByteSequence, byte[]> merged = Merge(session, puts, areSettings);
+        if (prunes && (merged.Count == 0 || files.Exists(file => file is { Format: FileFormat.Ndjson, Count: 0 })))
         {
-            settings = await session.Client.Maintenance.SettingsAsync(cancellationToken: cancellationToken);
-        }
-        catch (RaftStoreException refused) when (refused.Status == 403)
-        {
-            // An account may import without permission to read the settings.
-            return;
-        }
-
-        long Limit(string name) => long.TryParse(settings[name], out long bytes) ? bytes : long.MaxValue;
-        long maxKeyBytes = Limit("keyBytesMax");
-        long maxValueBytes = Limit("valueBytesMax");
-        if (
-            plan.Changes.FirstOrDefault(change =>
-                change.Value is { } value && (change.Key.Length > maxKeyBytes || value.Length > maxValueBytes)
-            ) is
-            { } large
-        )
-        {
-            string limit =
-                large.Key.Length > maxKeyBytes ? $"keyBytesMax, {maxKeyBytes}" : $"valueBytesMax, {maxValueBytes}";
+            // This is what a pipe delivers if the program before it has failed.
             throw new UsageException(
-                $"'{TerminalEscaper.Line(large.Key.Span)}' exceeds the setting {limit} bytes. Leave it out, or see kvctl settings set"
+                $"{files.MinBy(file => file.Count)!.What} has no keys, so --prune would delete the whole prefix. If you want that, use kvctl del --prefix"
             );
         }
+
+        // A prune renames a setting that the store spells differently. Without it, the stored key gets the value.
+        bool isWholeFolder = CoversPrefix(session, options) || (folder is not [] && areSettings);
+        return await release.RunAsync(
+            new(isWholeFolder ? KeyRange.Prefix(folder) : bounds, prunes ? new(merged) : merged, prunes)
+        );
     }
 
-    private static void Preview(Session session, ImportPlan plan)
+    /// <summary>Layers the files as .NET does: the last value counts, and a null unsets a setting.</summary>
+    private static Dictionary<ByteSequence, byte[]> Merge(
+        Session session,
+        IEnumerable<ImportChange> puts,
+        bool areSettings
+    )
     {
-        IEnumerable<ImportChange> changes = plan.Changes.OrderBy(change => change.Key);
-        if (session.IsJson)
+        Dictionary<ByteSequence, byte[]> merged = new(areSettings ? SettingList.SameSetting : null);
+        List<ByteSequence> unset = [];
+        foreach ((ByteSequence key, byte[]? value) in puts)
         {
-            ImportOutput output = new(plan.Puts, plan.Deletes, plan.Unchanged, plan.IsAtomic, Revision: null)
+            if (value is not null)
             {
-                Changes = changes.Select(ToOutput),
-            };
-            session.Print(Json.Line(output, MigrationJson.Default.ImportOutput));
-            return;
+                merged[key] = value;
+            }
+            else
+            {
+                merged.Remove(key);
+                unset.Add(key);
+            }
         }
 
-        foreach (ImportChange change in changes)
+        unset.RemoveAll(merged.ContainsKey);
+        if (unset is [var first, ..])
         {
-            DiffPrinter.Print(session.Io, change.Key.Span, change.Before?.Value.ToArray(), change.Value);
+            session.Note(
+                $"warning: skipping {TextFormat.Count(unset.Count, "setting")} with null or {{}}, because a key must have a value. "
+                    + $"The first is '{TerminalEscaper.Line(first.Span)}'"
+            );
         }
 
-        string warning = plan.IsAtomic ? "" : $". It would not be atomic: {ImportPlan.Limits}";
-        session.Note($"dry run: would import {Summarize(plan, "delete")}{warning}");
+        return merged;
     }
 
-    private static ImportChangeOutput ToOutput(ImportChange change)
+    /// <returns>The range from the lowest key to the highest, and the folder that all keys have in common.</returns>
+    private static (KeyRange Range, ByteSequence Folder) FindBounds(IEnumerable<ImportChange> puts)
     {
-        PairOutput? before = change.Before is { } entry ? PairOutput.Of(entry) : null;
-        PairOutput? after = change.Value is { } value ? PairOutput.Of(new(change.Key, value)) : null;
-        return new ImportChangeOutput(before, after);
-    }
-
-    private static string Summarize(ImportPlan plan, string verb)
-    {
-        string summary = TextFormat.Count(plan.Puts, "key");
-        if (plan.Deletes > 0)
+        // Without keys, any one key will do.
+        (ByteSequence low, ByteSequence high) = (puts.FirstOrDefault()?.Key ?? "-", default);
+        foreach (ByteSequence key in puts.Select(put => put.Key).Append(low))
         {
-            summary += $", {verb} {plan.Deletes}";
+            low = key < low ? key : low;
+            high = key > high ? key : high;
         }
 
-        if (plan.Unchanged > 0)
-        {
-            summary += $", {plan.Unchanged} unchanged";
-        }
-
-        return summary;
+        ReadOnlySpan<byte> common = low.Span[..low.Span.CommonPrefixLength(high.Span)];
+        return (KeyRange.Between(low, KeyRange.Only(high).End), low.Memory[..(common.LastIndexOf((byte)'/') + 1)]);
     }
 
     /// <summary>

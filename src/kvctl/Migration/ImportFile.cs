@@ -4,62 +4,39 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Migration;
 
-/// <summary>The input of <c>kvctl import</c>, after it has been checked from beginning to end.</summary>
-/// <param name="Puts">
-/// The file's keys under their full names, in the file's order. An ndjson file is read again by each enumeration.
-/// </param>
-/// <param name="Count">The number of <paramref name="Puts"/>.</param>
-/// <param name="Prefix">
-/// A prefix of all keys: the one that the user gave, or else the folder that the keys have in common.
-/// </param>
-internal sealed record ImportFile(IEnumerable<ImportChange> Puts, long Count, byte[] Prefix)
+/// <summary>One input of <c>kvctl import</c>.</summary>
+/// <param name="path">The file or directory, or <c>-</c> for standard input.</param>
+/// <param name="format">One of the constants of <see cref="FileFormat"/>.</param>
+internal sealed class ImportFile(Session session, string path, string format) : IDisposable
 {
+    private FileStream? _input;
+
+    public string Format => format;
+
+    /// <summary>The file's name in error messages.</summary>
+    public string What => path == "-" ? "standard input" : $"'{path}'";
+
     /// <summary>
-    /// The range from the lowest key to the highest. This reads the file again, which must have a key.
+    /// The file's keys under their full names, in the file's order. An ndjson file is read again by each enumeration.
     /// </summary>
-    public KeyRange FindBounds()
-    {
-        ByteSequence low = default;
-        ByteSequence high = default;
-        foreach (ByteSequence key in Puts.Select(put => put.Key))
-        {
-            if (low.IsEmpty || key < low)
-            {
-                low = key;
-            }
+    public IEnumerable<ImportChange> Puts { get; private set; } = [];
 
-            if (key > high)
-            {
-                high = key;
-            }
-        }
+    /// <summary>The number of <see cref="Puts"/>.</summary>
+    public long Count { get; private set; }
 
-        return KeyRange.Between(low, KeyRange.Only(high).End);
-    }
-
-    /// <param name="input">A seekable stream, which must stay open while <see cref="Puts"/> is used.</param>
+    /// <summary>Checks the file from beginning to end, and sets <see cref="Puts"/>.</summary>
+    /// <param name="folder">The value of <c>--prefix</c> with a final separator; empty without that option.</param>
     /// <exception cref="UsageException">The file is malformed, or does not go with the prefix.</exception>
-    public static ImportFile Read(
-        Session session,
-        Stream input,
-        ImportOptions options,
-        CancellationToken cancellationToken
-    )
+    public async Task ReadAsync(byte[] folder, CancellationToken cancellationToken)
     {
-        IEnumerable<ImportChange> puts = Parse(session, input, options, cancellationToken);
-
-        // The folder is --prefix with a final slash; empty without --prefix.
-        byte[] folder = FileFormat.AsFolder(session, options.Prefix);
-        long count = 0;
+        IEnumerable<ImportChange> puts = await ParseAsync(cancellationToken);
         long keysInFolder = 0;
         int longestKeyBytes = 0;
-        ReadOnlyMemory<byte> common = default;
         ByteSequence keyOutsideFolder = default;
         ProgressTimer progress = new();
         foreach (ByteSequence key in puts.Select(put => put.Key))
         {
-            common = count == 0 ? key.Memory : common[..common.Span.CommonPrefixLength(key.Span)];
-            count++;
+            Count++;
             if (key.Span.StartsWith(folder))
             {
                 keysInFolder++;
@@ -72,66 +49,77 @@ internal sealed record ImportFile(IEnumerable<ImportChange> Puts, long Count, by
             longestKeyBytes = Math.Max(longestKeyBytes, key.Length);
             if (progress.TryPass())
             {
-                session.Note($"checked {TextFormat.Count(count, "key")} so far");
+                session.Note($"checked {TextFormat.Count(Count, "key")} so far");
             }
-        }
-
-        // Without --prefix, use the keys' common prefix, up to its last slash.
-        if (folder is [])
-        {
-            return new(puts, count, common[..(common.Span.LastIndexOf((byte)'/') + 1)].ToArray());
         }
 
         // An ndjson or Consul export has full keys. Importing it to the same prefix must not add the prefix a second
         // time.
-        if (options.Format != FileFormat.Json && keysInFolder > 0)
+        if (!FileFormat.HasSettings(format) && keysInFolder > 0)
         {
-            if (keysInFolder != count)
+            if (keysInFolder != Count)
             {
                 throw new UsageException(
-                    $"some keys of {options.What} begin with --prefix, but '{TerminalEscaper.Line(keyOutsideFolder.Span)}' does not. "
+                    $"some keys of {What} begin with --prefix, but '{TerminalEscaper.Line(keyOutsideFolder.Span)}' does not. "
                         + "Leave out --prefix, or export only the keys that you want"
                 );
             }
 
-            return new(puts, count, folder);
+            Puts = puts;
+            return;
         }
 
         if (folder.Length + longestKeyBytes > Kv.HardLimits.MaxKeyBytes)
         {
             throw new UsageException(
-                $"with --prefix, a key of {options.What} is longer than {Kv.HardLimits.MaxKeyBytes >> 10} KiB"
+                $"with --prefix, a key of {What} is longer than {Kv.HardLimits.MaxKeyBytes >> 10} KiB"
             );
         }
 
-        return new(puts.Select(put => put with { Key = (byte[])[.. folder, .. put.Key.Span] }), count, folder);
+        Puts = puts.Select(put => put with { Key = (byte[])[.. folder, .. put.Key.Span] });
     }
 
-    private static IEnumerable<ImportChange> Parse(
-        Session session,
-        Stream input,
-        ImportOptions options,
-        CancellationToken cancellationToken
-    )
+    public void Dispose() => _input?.Dispose();
+
+    private async Task<IEnumerable<ImportChange>> ParseAsync(CancellationToken cancellationToken)
     {
-        if (options.Format == FileFormat.Ndjson)
+        SettingList settings = new();
+        if (format == FileFormat.Dir)
         {
-            return NdjsonFormat.Read(input, options.What, cancellationToken);
+            new DirectoryFormat(path, settings).Read(path, section: "");
+            return settings.Items;
         }
 
-        using JsonFile file = new(input, options.What);
-        return options.Format == FileFormat.Consul
-            ? ConsulFormat.Read(file, session.Note)
-            : new NestedJsonReader(file).Read(session.Note);
-    }
-}
+        long maxBytes = FileFormat.MaxBytesOf(format);
+        _input = await SeekableInput.OpenAsync(
+            path,
+            session.Io.Input,
+            () => TemporaryFile.Create(),
+            cancellationToken,
+            maxBytes
+        );
+        if (_input.Length > maxBytes)
+        {
+            throw new UsageException($"{What} is larger than {maxBytes >> 20} MiB; split it, or convert it to ndjson");
+        }
 
-/// <summary>The options of an import.</summary>
-/// <param name="Path">The file, or <c>-</c> for standard input.</param>
-/// <param name="Format">One of the constants of <see cref="FileFormat"/>.</param>
-/// <param name="Prefix">The value of <c>--prefix</c>; empty for none.</param>
-internal sealed record ImportOptions(string Path, string Format, byte[] Prefix, bool IsDryRun, bool Prunes)
-{
-    /// <summary>The file's name in error messages.</summary>
-    public string What => Path == "-" ? "standard input" : $"'{Path}'";
+        switch (format)
+        {
+            case FileFormat.Ndjson:
+                return NdjsonFormat.Read(_input, What, cancellationToken);
+            case FileFormat.Consul:
+                return ConsulFormat.Read(new(_input, What), session.Note);
+            case FileFormat.Json:
+                NestedJsonReader.Read(new(_input, What), settings);
+                break;
+            case FileFormat.Yaml:
+                new YamlReader(new(_input, What), settings).Read();
+                break;
+            default:
+                EnvFormat.Read(new(_input, What), settings);
+                break;
+        }
+
+        return settings.Items;
+    }
 }

@@ -1,4 +1,5 @@
 using System.Text.Unicode;
+using RaftStore.Contracts;
 using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Migration;
@@ -6,6 +7,17 @@ namespace RaftStore.Kvctl.Migration;
 /// <summary>Reads the default format of <c>kvctl export</c>: one JSON object per line.</summary>
 internal static class NdjsonFormat
 {
+    /// <summary>The end of the error for the output of <c>etcdctl get -w json</c>.</summary>
+    public const string EtcdDump =
+        "is a dump of etcd. To import its permanent keys, use: jq -c '.kvs[] | select(.lease == null) | {key, value: (.value // \"\"), encoding: \"base64\"}' FILE | kvctl import -";
+
+    /// <summary>The end of the error for the output of <c>kvctl list -o json</c>.</summary>
+    public const string ListDump =
+        "is the output of kvctl list. Use kvctl export instead, or: jq -c '.items[] | select(.lease == null)' FILE | kvctl import -";
+
+    /// <summary>The largest value fits into such a line as base64.</summary>
+    private const int MaxLineBytes = 24 << 20;
+
     /// <summary>
     /// Replaces bytes that are not UTF-8. JSON allows this character nowhere, so the error names the right line. An
     /// exception from the decoder would come while it fills its buffer, several lines too early.
@@ -25,11 +37,12 @@ internal static class NdjsonFormat
             EncoderFallback.ExceptionFallback,
             new DecoderReplacementFallback($"{Substitute}")
         );
-        using StreamReader lines = new(input, utf8, leaveOpen: true);
-        for (long number = 1; lines.ReadLine() is { } line; number++)
+        LineGuard guard = new(input, what);
+        using StreamReader lines = new(guard, utf8, bufferSize: 16 << 10);
+        for (; lines.ReadLine() is { } line; guard.BeginNextLine())
         {
             cancellationToken.ThrowIfCancellationRequested();
-            if (line.Length == 0)
+            if (string.IsNullOrWhiteSpace(line))
             {
                 continue;
             }
@@ -44,7 +57,7 @@ internal static class NdjsonFormat
             fault ??= put!.Fault;
             if (fault is not null)
             {
-                throw new UsageException($"line {number} of {what} {fault}");
+                throw new UsageException($"line {guard.Line} of {what} {fault}");
             }
 
             yield return put!;
@@ -58,6 +71,11 @@ internal static class NdjsonFormat
         {
             using var document = JsonDocument.Parse(line);
             JsonElement item = document.RootElement;
+            if (item.TryGetProperty("header", out _) || item.TryGetProperty("items", out _))
+            {
+                return (null, item.TryGetProperty("items", out _) ? ListDump : EtcdDump);
+            }
+
             JsonElement key = item.GetProperty("key");
             JsonElement value = item.GetProperty("value");
 
@@ -97,8 +115,29 @@ internal static class NdjsonFormat
         {
             return (
                 null,
-                "is not a JSON object with \"key\" and \"value\"; for another kind of file, use --format json or --format consul"
+                "is not a JSON object with \"key\" and \"value\", as kvctl export writes it; for another kind of file, use --format json, yaml, env or consul"
             );
+        }
+    }
+
+    /// <summary>Stops a <see cref="StreamReader"/>, which would read a line of any length into memory.</summary>
+    private sealed class LineGuard(Stream input, string what) : SequentialStream(FileAccess.Read)
+    {
+        private long _bytes;
+
+        public long Line { get; private set; } = 1;
+
+        public void BeginNextLine() => (Line, _bytes) = (Line + 1, 0);
+
+        public override int Read(Span<byte> buffer)
+        {
+            int count = input.Read(buffer);
+            _bytes += count;
+            return _bytes <= MaxLineBytes
+                ? count
+                : throw new UsageException(
+                    $"line {Line} of {what} is longer than {MaxLineBytes >> 20} MiB; a value may have 16 MiB, in base64"
+                );
         }
     }
 }

@@ -25,11 +25,23 @@ internal static class OptionScope
             (_, ["cluster", _] or ["completion" or "options"]) => false,
 
             // Some commands print no JSON, and some nothing else.
+            ("--output", ["exec"]) => false,
             ("--output", _) => parsed.GetValue<string>(option) == "json"
                 ? command is not (["tls", _] or ["context", not "list"] or ["logout" or "top"])
                 : command is not (["export" or "txn"] or ["auth", "export"]),
             ("--consistency", _) => command
-                is ["get" or "list" or "log" or "history" or "diff" or "export" or "locks" or "settings" or "check"]
+                is [
+                        "get"
+                        or "list"
+                        or "log"
+                        or "history"
+                        or "diff"
+                        or "export"
+                        or "exec"
+                        or "locks"
+                        or "settings"
+                        or "check",
+                    ]
                     or ["quota", "list"]
                     or ["snapshot", "save"],
 

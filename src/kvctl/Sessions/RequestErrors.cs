@@ -88,6 +88,7 @@ internal static class RequestErrors
                     or "transfer"
                     or "txn"
                     or "import"
+                    or "copy"
                     or "lease grant"
                     or "lease revoke"
                     or "edit"

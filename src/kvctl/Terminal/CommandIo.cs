@@ -14,6 +14,9 @@ internal sealed record CommandIo
     /// <summary>The standard error, for messages and progress.</summary>
     public required TextWriter Error { get; init; }
 
+    /// <summary>Returns a token that is cancelled once the reader of standard output has gone.</summary>
+    public Func<CancellationToken> WatchOutput { get; init; } = () => CancellationToken.None;
+
     /// <summary>Whether the output goes to a terminal.</summary>
     public bool IsOutputTerminal { get; init; }
 
@@ -57,6 +60,7 @@ internal sealed record CommandIo
         {
             Input = new InterruptibleInput(Console.OpenStandardInput()),
             Output = StandardOutput.Open(),
+            WatchOutput = StandardOutput.Watch,
             Error = Console.Error,
             IsOutputTerminal = !Console.IsOutputRedirected,
             TerminalWidth = () => TerminalSize.Width(file: 1) ?? DefaultWidth,

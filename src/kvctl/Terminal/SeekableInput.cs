@@ -11,17 +11,19 @@ internal static class SeekableInput
     /// <summary>Opens a file, or copies a stream to a <see cref="TemporaryFile"/>.</summary>
     /// <param name="path">The file, or <c>-</c> for standard input.</param>
     /// <param name="createTemporary">Creates the file for a copy.</param>
+    /// <param name="maxBytes">A copy ends as soon as it is longer than this.</param>
     /// <exception cref="UsageException">The file cannot be read, or cannot be copied.</exception>
     public static async Task<FileStream> OpenAsync(
         string path,
         Stream standardInput,
         Func<FileStream> createTemporary,
-        CancellationToken cancellationToken
+        CancellationToken cancellationToken,
+        long maxBytes = long.MaxValue
     )
     {
         if (StandardStreams.IsInput(path))
         {
-            return await CopyAsync(standardInput, createTemporary, cancellationToken);
+            return await CopyAsync(standardInput, createTemporary, maxBytes, cancellationToken);
         }
 
         // Opening a pipe waits for its writer.
@@ -33,13 +35,14 @@ internal static class SeekableInput
 
         await using (file)
         {
-            return await CopyAsync(new InterruptibleInput(file), createTemporary, cancellationToken);
+            return await CopyAsync(new InterruptibleInput(file), createTemporary, maxBytes, cancellationToken);
         }
     }
 
     private static async Task<FileStream> CopyAsync(
         Stream input,
         Func<FileStream> createTemporary,
+        long maxBytes,
         CancellationToken cancellationToken
     )
     {
@@ -48,7 +51,12 @@ internal static class SeekableInput
         {
             FileStream copy = createTemporary();
             unfinished = copy;
-            await input.CopyToAsync(copy, bufferSize: 64 << 10, cancellationToken);
+            byte[] buffer = new byte[64 << 10];
+            while (copy.Position <= maxBytes && await input.ReadAsync(buffer, cancellationToken) is > 0 and var count)
+            {
+                copy.Write(buffer, 0, count);
+            }
+
             copy.Position = 0;
             unfinished = null;
             return copy;

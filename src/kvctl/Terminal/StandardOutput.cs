@@ -18,6 +18,27 @@ internal sealed partial class StandardOutput() : SequentialStream(FileAccess.Wri
     /// </summary>
     public static Stream Open() => OperatingSystem.IsLinux() ? new StandardOutput() : Console.OpenStandardOutput();
 
+    /// <summary>On Linux, the token is cancelled once the reader has gone, even if nothing is written.</summary>
+    public static CancellationToken Watch()
+    {
+        CancellationTokenSource gone = new();
+        if (OperatingSystem.IsLinux())
+        {
+            new Thread(() =>
+            {
+                // This is a struct pollfd that asks for no events, so only an error or a hang-up ends the wait.
+                while (Poll([File, 0], count: 1, timeoutMs: -1) < 0) { }
+
+                gone.Cancel();
+            })
+            {
+                IsBackground = true,
+            }.Start();
+        }
+
+        return gone.Token;
+    }
+
     /// <inheritdoc/>
     /// <exception cref="OutputException">Standard output cannot be written.</exception>
     public override void Write(ReadOnlySpan<byte> buffer)
@@ -43,6 +64,9 @@ internal sealed partial class StandardOutput() : SequentialStream(FileAccess.Wri
             }
         }
     }
+
+    [LibraryImport("libc", EntryPoint = "poll")]
+    private static partial int Poll(Span<int> request, nuint count, int timeoutMs);
 
     [LibraryImport("libc", EntryPoint = "write", SetLastError = true)]
     private static partial nint WriteFile(int file, ReadOnlySpan<byte> bytes, nuint count);

@@ -100,14 +100,6 @@ public sealed class ImportInputTests
     }
 
     [Fact]
-    public void JsonFile_Utf16_IsRead()
-    {
-        using JsonFile file = new(new MemoryStream(Encoding.Unicode.GetBytes("\uFEFF[\"é\"]")), "the file");
-
-        Assert.Equal("é", file.Root[0].GetString());
-    }
-
-    [Fact]
     public async Task SeekableInput_StandardInput_IsCopiedToAFileWithoutAName()
     {
         Requires.Linux("only there can a file have no name");

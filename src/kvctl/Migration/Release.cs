@@ -1,0 +1,218 @@
+using RaftStore.Client;
+using RaftStore.Kvctl.History;
+using RaftStore.Kvctl.Keys;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Migration;
+
+/// <summary>
+/// Compares the store with a <see cref="DesiredState"/>, and previews the changes or writes them as one revision.
+/// </summary>
+/// <param name="prefix">A prefix of all keys of the desired state.</param>
+internal sealed class Release(
+    Session session,
+    ReleaseOptions options,
+    ByteSequence prefix,
+    CancellationToken cancellationToken
+)
+{
+    /// <summary>Of several releases at once, one wins each round.</summary>
+    private const int MaxAttempts = 20;
+
+    private const int LeasedKeysShown = 10;
+
+    /// <summary>True if the changes may take several transactions even without <c>--in-batches</c>.</summary>
+    public bool MayBatch { get; init; }
+
+    private string Verb => session.Parsed.CommandResult.Command.Name;
+
+    private bool IsDryRun => options.DryRun.GetValue(session);
+
+    /// <summary>
+    /// Only the keys that differ are written, so two releases at once could leave a mixture. The transaction therefore
+    /// requires that the range is still as it was compared, and otherwise the comparison is repeated.
+    /// </summary>
+    /// <returns>The exit code.</returns>
+    public async Task<int> RunAsync(DesiredState desired)
+    {
+        long? required = options.IfRevision.GetValue(session);
+        List<(ByteSequence, long?)> attempted = [];
+        for (int attempt = 0; attempt < MaxAttempts; attempt++)
+        {
+            if (required is { } since && await FindConflictAsync(desired.Range, since) is { } conflict)
+            {
+                session.Note($"not applied: {conflict}");
+                return ExitCode.ConditionFailed;
+            }
+
+            Comparison found = await Comparison.ReadAsync(session.Client, desired, IsDryRun, cancellationToken);
+            ImportPlan plan = ImportPlan.Of(found.Changes, found.Unchanged);
+
+            // The same changes again mean that the conflict was on keys that stay as they are, such as heartbeats.
+            bool isRepeated = attempt > 0 && attempted.SequenceEqual(SummaryOf(plan));
+            attempted = SummaryOf(plan);
+            if (!isRepeated && !await CheckAsync(found, plan))
+            {
+                return ExitCode.NotFound;
+            }
+
+            if (IsDryRun)
+            {
+                return await PreviewAsync(plan, found.Revision);
+            }
+
+            long? unchangedSince = required ?? (plan.IsAtomic && !isRepeated ? found.Revision : null);
+            try
+            {
+                int code = await WriteAsync(
+                    plan with
+                    {
+                        Guard = unchangedSince is { } revision ? (desired.Range, revision) : null,
+                    }
+                );
+                if (code == ExitCode.Ok || !plan.IsAtomic)
+                {
+                    return code;
+                }
+            }
+            catch (RaftStoreException refused)
+                when (refused.Status == 400 && required is null && unchangedSince is not null)
+            {
+                // Until its upgrade is finalized, a cluster does not know the guard. The next attempt has none.
+            }
+        }
+
+        session.Note("not applied: others keep changing these keys. Run the same command again");
+        return ExitCode.ConditionFailed;
+    }
+
+    /// <summary>Writes a plan, and prints the result.</summary>
+    /// <returns>The exit code.</returns>
+    public async Task<int> WriteAsync(ImportPlan plan)
+    {
+        // An atomic plan needs no size check: if anything is too large, the cluster refuses all of it.
+        if (!plan.IsAtomic)
+        {
+            await BatchWriter.CheckSizesAsync(session, plan, cancellationToken);
+            session.Note($"this {Verb} is not atomic, so readers will see it in parts: {ImportPlan.Limits}");
+        }
+
+        (bool isComplete, long? revision) = await BatchWriter.WriteAsync(session, plan, prefix, cancellationToken);
+        if (!isComplete)
+        {
+            return ExitCode.ConditionFailed;
+        }
+
+        session.Print(
+            new(plan.Puts, plan.Deletes, plan.Unchanged, plan.IsAtomic, revision),
+            MigrationJson.Default.ImportOutput,
+            $"{(Verb == "copy" ? "copied" : "imported")} {Summarize(plan, "deleted")}{(plan.Unchanged is null || revision is null ? "" : $", revision {revision}")}\n"
+        );
+        return ExitCode.Ok;
+    }
+
+    private static List<(ByteSequence, long?)> SummaryOf(ImportPlan plan) =>
+        [.. plan.Changes.Select(change => (change.Key, change.Before?.ModRevision))];
+
+    private static string Summarize(ImportPlan plan, string verb) =>
+        TextFormat.Count(plan.Puts, "key")
+        + (plan.Deletes > 0 ? $", {verb} {plan.Deletes}" : "")
+        + (plan.Unchanged > 0 ? $", {plan.Unchanged} unchanged" : "");
+
+    /// <returns>Why the range may have changed after a revision; null if it has not.</returns>
+    private async Task<string?> FindConflictAsync(KeyRange range, long since)
+    {
+        try
+        {
+            ListOptions then = new()
+            {
+                Revision = since,
+                PageSize = 1,
+                KeysOnly = true,
+            };
+            await session.Client.ListPageAsync(range, then, cursor: null, cancellationToken);
+        }
+        catch (RaftStoreException e) when (e.Code is RaftStoreErrorCode.Compacted or RaftStoreErrorCode.FutureRevision)
+        {
+            return $"the history does not have revision {since}, so nobody can tell what has changed since. Preview again. {e.Detail}";
+        }
+
+        return (await session.Client.Txn().IfUnchangedSince(range, since).CommitAsync(cancellationToken)).Succeeded
+            ? null
+            : $"the prefix has changed after revision {since}; see kvctl log {ShellSyntax.Word(prefix.ToString())} --since {since}";
+    }
+
+    /// <summary>Warns of what the plan does to leases, and refuses what needs the user's consent.</summary>
+    /// <returns>False if the user declines.</returns>
+    private async Task<bool> CheckAsync(Comparison found, ImportPlan plan)
+    {
+        if (!plan.IsAtomic && !MayBatch && !options.InBatches.GetValue(session))
+        {
+            Refuse(
+                $"this {Verb} would not be atomic: {ImportPlan.Limits}. Split the prefix, or add --in-batches to let readers see it in parts"
+            );
+        }
+
+        TtlWarning.Note(
+            session,
+            [.. found.Changes.Where(change => change.Before?.Lease is not (null or 0)).Select(change => change.Key)]
+        );
+        session.Warn(
+            found
+                .Leased.Take(LeasedKeysShown)
+                .Select(key => $"'{TerminalEscaper.Line(key.Span)}' has a lease, so it is not pruned")
+        );
+        if (found.Leased.Count > LeasedKeysShown)
+        {
+            session.Note($"keys with a lease, in all: {found.Leased.Count} not pruned");
+        }
+
+        if (plan.Deletes == 0 || plan.Deletes < found.Permanent.Count || options.Yes.GetValue(session))
+        {
+            return true;
+        }
+
+        string loss =
+            $"--prune would keep none of the {TextFormat.Count(plan.Deletes, "key")} under '{TerminalEscaper.Line(prefix.Span)}'";
+        if (!IsDryRun && session.Io.IsInputTerminal)
+        {
+            return await options.Yes.ConfirmAsync(session, $"{loss}. Delete them?", cancellationToken);
+        }
+
+        Refuse($"{loss}. To promote one prefix to another, use kvctl copy. To delete them, add --yes");
+        return true;
+    }
+
+    /// <summary>A preview only warns, so that it can still show the diff.</summary>
+    private void Refuse(string reason) =>
+        session.Note(IsDryRun ? $"warning: {reason}" : throw new UsageException(reason));
+
+    private async Task<int> PreviewAsync(ImportPlan plan, long revision)
+    {
+        await BatchWriter.CheckSizesAsync(session, plan, cancellationToken);
+        bool withValues = !options.KeysOnly.GetValue(session);
+        if (session.IsJson)
+        {
+            ImportOutput output = new(plan.Puts, plan.Deletes, plan.Unchanged, plan.IsAtomic, revision)
+            {
+                Changes = plan.Differences.Select(change => new ImportChangeOutput(
+                    PairOf(change.Before),
+                    PairOf(change.After)
+                )),
+            };
+            session.Print(Json.Line(output, MigrationJson.Default.ImportOutput));
+        }
+        else
+        {
+            await DiffCommand.PrintTextAsync(session.Io, plan.Differences.ToAsyncEnumerable(), withValues);
+            session.Note($"dry run at revision {revision}: would {Verb} {Summarize(plan, "delete")}");
+        }
+
+        return options.ExitCode.GetValue(session) && plan.Puts + plan.Deletes > 0
+            ? ExitCode.ConditionFailed
+            : ExitCode.Ok;
+
+        PairOutput? PairOf(StoreEntry? entry) => entry is null ? null : PairOutput.Of(entry, withValues);
+    }
+}
