@@ -75,9 +75,42 @@ public sealed class LifecycleTests
         Assert.Contains("move the directory away", put.Body);
         Assert.Equal(503, (await stray.Http.GetAsync("k")).Status);
         Assert.Contains("formed a cluster alone", (await ProbeAsync(stray, "/readyz")).Body);
+        Assert.Equal(200, (await stray.Http.SendJsonAsync(HttpMethod.Post, "/v3/cluster/member/list", "{}")).Status);
 
         cluster.Nodes[1].Start();
         Assert.Equal("alone", (await cluster.GetAsync(stray, "k")).Value);
+    }
+
+    [Fact]
+    public async Task StrayNode_LearnerThatNeverStartedIsRemoved_StaysStray()
+    {
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(1);
+        TestNode stray = cluster.Nodes[0];
+        await cluster.PutAsync(stray, "k", "alone");
+        await stray.Http.ExpectOkAsync(
+            HttpMethod.Post,
+            "/v3/cluster/member/add",
+            """{"peerURLs":["http://127.0.0.1:1"],"isLearner":true}"""
+        );
+        await stray.StopAsync();
+        string[] arguments =
+        [
+            .. stray.Arguments.TakeWhile(argument => argument != "--cluster"),
+            "--join",
+            "http://127.0.0.1:2",
+        ];
+
+        using (ServerProcess.Start(arguments))
+        {
+            await cluster.HoldsAsync("it runs", async () => (await stray.Http.GetAsync("k", "stale")).Value == "alone");
+            Assert.Contains("formed a cluster alone", (await ProbeAsync(stray, "/readyz")).Body);
+            await cluster.HoldsAsync("the learner is removed", async () =>
+                (await stray.Http.SendJsonAsync(HttpMethod.Delete, "/v1/cluster/members/127.0.0.1:1", null)).Status
+                == 200
+            );
+
+            Assert.Contains("formed a cluster alone", (await stray.Http.PutAsync("k", "stray")).Body);
+        }
     }
 
     [Fact]

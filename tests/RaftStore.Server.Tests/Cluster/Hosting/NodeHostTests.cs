@@ -309,6 +309,27 @@ public sealed class NodeHostTests
         Assert.True(cluster["n1"].State.IsStray);
     }
 
+    [Theory]
+    [InlineData(1, false)]
+    [InlineData(3, true)]
+    [InlineData(0, true)]
+    public async Task Host_FormedAloneAndToldToDiscover_IsStrayUnlessItExpectsNoOther(int expected, bool isStray)
+    {
+        await using HostCluster cluster = new(nodes: 1);
+        await cluster.StartAsync("n1");
+        cluster.AwaitLeader();
+        ServerSettings settings = cluster.SettingsOf("n1") with
+        {
+            Discover = new("cluster.invalid", Port: 1, Server: null),
+            BootstrapExpect = expected,
+        };
+
+        Assert.Equal(
+            isStray,
+            RaftStore.Cluster.Successors.ForeignNodes.IsStray(settings, cluster["n1"].DataDirectory.Identity!)
+        );
+    }
+
     // Defect: a start without --cluster warned that --cluster differs.
     [Theory]
     [InlineData(true)]
