@@ -14,6 +14,7 @@ items:
   expanded: true
   items:
   - { name: Recipes, href: ../recipes.md }
+  - { name: Release configuration, href: ../release-configuration.md }
   - { name: Locks and elections, href: ../locks-and-elections.md }
   - { name: Undo a mistake, href: ../undo-a-mistake.md }
   - { name: "Python, Go and JavaScript", href: ../python-go-and-javascript.md }
@@ -68,7 +69,7 @@ items:
   - { name: Packages and the Helm chart, href: ../reference/deployment.md }
   - { name: Backups and restores, href: ../reference/backups.md }
   - { name: History and revert, href: ../reference/history.md }
-  - { name: File formats, href: ../reference/import-export.md }
+  - { name: "Import, copy and export", href: ../reference/import-export.md }
   - { name: Measurements, href: ../reference/measurements.md }
   - { name: Security, href: ../../SECURITY.md }
   - { name: Changelog, href: ../../CHANGELOG.md }

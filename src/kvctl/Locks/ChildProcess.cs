@@ -77,10 +77,13 @@ internal static partial class ChildProcess
         SetHandler(BrokenPipeSignal, DefaultHandler);
         _ = Execute(
             ProgramPath.Find(start.FileName),
-            [start.FileName, .. start.ArgumentList, null],
-            [.. start.Environment.Select(variable => $"{variable.Key}={variable.Value}"), null]
+            ToVector(start.ArgumentList.Prepend(start.FileName)),
+            ToVector(start.Environment.Select(variable => $"{variable.Key}={variable.Value}"))
         );
         throw new Win32Exception(Marshal.GetLastPInvokeError());
+
+        // The generated marshaller for string arrays overflows in checked arithmetic.
+        static nint[] ToVector(IEnumerable<string> words) => [.. words.Select(Marshal.StringToCoTaskMemUTF8), 0];
     }
 
     /// <summary>Starts a program, and waits until it has ended.</summary>
@@ -234,7 +237,7 @@ internal static partial class ChildProcess
     }
 
     [LibraryImport("libc", EntryPoint = "execve", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
-    private static partial int Execute(string path, string?[] arguments, string?[] variables);
+    private static partial int Execute(string path, nint[] arguments, nint[] variables);
 
     [LibraryImport("libc", EntryPoint = "signal")]
     private static partial nint SetHandler(int signal, nint handler);

@@ -51,9 +51,9 @@ internal sealed class YamlReader(SourceText text, SettingList settings)
         }
         catch (Exception e) when (e is YamlException or InvalidDataException or InvalidOperationException)
         {
-            Mark at = (e as YamlException)?.Start ?? _position;
+            (Mark at, Mark end) = e is YamlException yaml ? (yaml.Start, yaml.End) : (_position, _position);
             throw text.Error(
-                $"line {at.Line}, column {at.Column}",
+                end.Line > at.Line ? $"line {at.Line} to line {end.Line}" : $"line {at.Line}, column {at.Column}",
                 e is InvalidDataException ? e.Message : $"is not valid YAML: {e.Message}"
             );
         }

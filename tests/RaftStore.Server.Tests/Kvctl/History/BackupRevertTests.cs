@@ -129,7 +129,7 @@ public sealed class BackupRevertTests : IAsyncDisposable
     public async Task Revert_AKeyOfALaterTransactionGetsALease_StopsThereAndLeavesItAlone()
     {
         await StartAsync();
-        long to = await FillAsync(200);
+        long to = await FillAsync(16_385);
         await _client.DeleteRangeAsync(App);
         await CompactAsync();
 
@@ -139,14 +139,14 @@ public sealed class BackupRevertTests : IAsyncDisposable
             return "y";
         });
 
-        Assert.Matches("(?s)not atomic.*\\[y/N].*stopped after 128 of 200 changes.*not complete", ran.Error);
+        Assert.Matches("(?s)not atomic.*\\[y/N].*stopped after 128 of 16385 changes.*not complete", ran.Error);
         Assert.Equal((3, "theirs"), (ran.Code, (await _client.GetAsync("app/00199"))!.Value.ToString()));
     }
 
     [Fact]
     public async Task Revert_TooLargeForOneTransaction_SaysSoFirstAndCanBeRerun()
     {
-        const int keys = 300;
+        const int keys = 16_385;
         await StartAsync();
         long to = await FillAsync(keys);
         string[] then = await ListAsync();
@@ -275,7 +275,7 @@ public sealed class BackupRevertTests : IAsyncDisposable
     private async Task<long> FillAsync(int keys, int valueBytes = 1, char letter = 'v')
     {
         long revision = 0;
-        foreach (int[] some in Enumerable.Range(0, keys).Chunk(valueBytes > 1 ? 1 : 128))
+        foreach (int[] some in Enumerable.Range(0, keys).Chunk(valueBytes > 1 ? 1 : 16_384))
         {
             revision = (
                 await some.Aggregate(_client.Txn(), (txn, i) =>

@@ -114,7 +114,6 @@ public sealed class FileImportTests(ImportStore store) : IClassFixture<ImportSto
     }
 
     [Theory]
-    [InlineData("a", "a/b", "a' has a value, and is also the parent of")]
     [InlineData("a", "b//c", "b//c' has an empty name")]
     [InlineData("a", "b/", "b/' has an empty name")]
     [InlineData("a/b", "a:B", "a:B' names the same setting as")]
@@ -180,16 +179,18 @@ public sealed class FileImportTests(ImportStore store) : IClassFixture<ImportSto
         );
         Assert.Contains("would import 2 keys, delete 1, 1 unchanged", text.Error);
         Assert.Equal(
-            """{"imported":2,"deleted":0,"unchanged":1,"atomic":true,"changes":[{"before":{"key":"a","value":"old","encoding":"utf8"},"after":"""
+            """{"imported":2,"deleted":0,"unchanged":1,"atomic":true,"revision":N,"changes":[{"before":{"key":"a","value":"old","encoding":"utf8"},"after":"""
                 + """{"key":"a","value":"new","encoding":"utf8"}},{"after":{"key":"c","value":"added","encoding":"utf8"}}]}""",
-            json.Text.Replace(_prefix, "").TrimEnd()
+            json.Text.Replace(_prefix, "").Replace($"\"revision\":{before}", "\"revision\":N").TrimEnd()
         );
         Assert.Equal(before, await store.RevisionAsync());
     }
 
     [Theory]
-    [InlineData(127, 1, true)]
-    [InlineData(128, 1, false)]
+    [InlineData(16_383, 1, true)]
+    [InlineData(16_384, 1, false)]
+    [InlineData(16_383, 168, true)]
+    [InlineData(16_383, 170, false)]
     [InlineData(127, 32_800, true)]
     [InlineData(3, 1_400_000, false)]
     public async Task Import_AroundTheLimitsOfATransaction_IsAtomicOrSaysHowToUndoIt(
@@ -203,7 +204,17 @@ public sealed class FileImportTests(ImportStore store) : IClassFixture<ImportSto
             Enumerable.Range(0, keys).ToDictionary(key => $"k{key}", _ => new string('v', valueBytes))
         );
 
-        Shell.Ran ran = await store.ImportAsync(document, "json", "--prefix", _prefix, "--prune", "-o", "json");
+        Shell.Ran ran = await store.ImportAsync(
+            document,
+            "json",
+            "--prefix",
+            _prefix,
+            "--prune",
+            "--yes",
+            "--in-batches",
+            "-o",
+            "json"
+        );
 
         ran.AssertOk();
         Assert.Equal(isAtomic, JsonElement.Parse(ran.Text).GetProperty("atomic").GetBoolean());
@@ -250,7 +261,7 @@ public sealed class FileImportTests(ImportStore store) : IClassFixture<ImportSto
     }
 
     [Fact]
-    public async Task Import_OversizedValueInALaterBatch_WritesNothing()
+    public async Task Import_OversizedValue_WritesNothing()
     {
         Dictionary<string, string> settings = Enumerable.Range(0, 128).ToDictionary(key => $"k{key}", _ => "1");
         settings["large"] = new string('v', (1536 << 10) + 1);

@@ -20,13 +20,8 @@ public sealed class ImportInputTests
     [InlineData("json", "", "standard input is empty")]
     [InlineData("json", " []", "line 1, column 2 of standard input is not a JSON object")]
     [InlineData("json", "{\"a\":{\"b\":1},\n\"A:B\":2}", "line 2, column 7 of standard input sets 'A:B' a second time")]
-    [InlineData("json", "{\"text/html\":1}", "column 14 of standard input has the name 'text/html'")]
-    [InlineData("json", "{\"\":1}", "column 5 of standard input has the name ''")]
-    [InlineData(
-        "json",
-        "{\"a\":1,\n\"b\":\"\u00ff\"}",
-        "line 2, column 5 of standard input has a name or a string that is not UTF-8"
-    )]
+    [InlineData("json", "{\"\":1}", "column 2 of standard input has an empty name")]
+    [InlineData("json", "{\"a\":1,\n\"b\":\"\u00ff\"}", "line 2, column 6 of standard input is not UTF-8")]
     [InlineData("json", "{\"\u00ff\":1}", "is not UTF-8")]
     [InlineData("json", "{\"a\":\"\\ud800\"}", "is not UTF-8")]
     [InlineData("consul", "{}", "is not an array")]
@@ -52,10 +47,11 @@ public sealed class ImportInputTests
 
     [Theory]
     [InlineData(Line, "- --prune", "--prune needs a --prefix")]
+    [InlineData(Line, "- --if-revision 5", "--if-revision needs a --prefix")]
     [InlineData("", "- --prune --prefix a/", "has no keys, so --prune would delete the whole prefix")]
     [InlineData("{}", "- --prune --prefix a/ --format json", "has no keys")]
     [InlineData(Line + "{\"key\":\"Yg==\",\"value\":\"\"}", "- --prefix a/", "begin with --prefix, but 'b' does not")]
-    [InlineData(Line, "- --format yaml", "yaml")]
+    [InlineData(Line, "- --format toml", "toml")]
     public Task Import_DangerousOptions_SendsNothing(string file, string args, string message) =>
         AssertRefusedAsync(file, args.Split(' '), message);
 
@@ -76,7 +72,8 @@ public sealed class ImportInputTests
             "json",
             "--prefix",
             "a/",
-            "--prune"
+            "--prune",
+            "--yes"
         );
 
         ran.AssertExit(3, "");
