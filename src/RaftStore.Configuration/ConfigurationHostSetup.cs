@@ -27,10 +27,14 @@ internal sealed class ConfigurationHostSetup : IObserver<DiagnosticListener>, IO
     /// <summary>Subscribes to the events of all hosts, once per process.</summary>
     public static void ListenForHosts() => _ = Subscription.Value;
 
-    public static void AddTo(IServiceCollection services)
+    public static void AddTo(IServiceCollection services, bool mayValidate)
     {
         services.AddOptions().AddHostedService<LoggerAttachmentService>();
-        OptionsValidator.AddTo(services);
+        if (mayValidate)
+        {
+            OptionsValidator.AddTo(services);
+        }
+
         services
             .AddOptions<HealthCheckServiceOptions>()
             .Configure<IServiceProvider>(
@@ -83,7 +87,7 @@ internal sealed class ConfigurationHostSetup : IObserver<DiagnosticListener>, IO
                     // builders, the application calls AddRaftStoreConfiguration.
                     if (context.Configuration is ConfigurationManager && ProvidersOf(context.Configuration).Any())
                     {
-                        AddTo(services);
+                        AddTo(services, ProvidersOf(context.Configuration).Any(provider => provider.Validates));
                     }
                 }
             );

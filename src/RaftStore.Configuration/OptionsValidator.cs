@@ -26,7 +26,7 @@ internal sealed class OptionsValidator(IServiceCollection registered, IServicePr
     }
 
     public static void AddTo(IServiceCollection services) =>
-        services.AddTransient(typeof(Trial<>)).AddSingleton(provider => new OptionsValidator(services, provider));
+        services.AddTransient(typeof(Trial<>)).AddSingleton(typeof(IOptionsMonitorCache<>), typeof(TrialCache<>)).AddSingleton(provider => new OptionsValidator(services, provider));
 
     /// <summary>Binds and validates each class. Only this thread sees the candidate, and nothing is cached.</summary>
     /// <param name="provider">The provider whose values the candidate would replace.</param>
@@ -66,7 +66,8 @@ internal sealed class OptionsValidator(IServiceCollection registered, IServicePr
                     e is OptionsValidationException
                         ? $"is invalid: {e.Message.TrimEnd('.')}"
                         : $"cannot be bound ({e.GetBaseException().GetType().Name})";
-                return $"{type.GenericTypeArguments[0].Name} {reason}. Check {string.Join(", ", (read is [] ? changed : read).Take(MaxNamedSettings))}.";
+                string named = string.Join(", ", (read is [] ? changed : read).Take(MaxNamedSettings));
+                return $"{type.GenericTypeArguments[0].Name} {reason}.{(named.Length == 0 ? "" : $" Check {named}.")}";
             }
         }
 
@@ -102,5 +103,13 @@ internal sealed class OptionsValidator(IServiceCollection registered, IServicePr
                 Create(name);
             }
         }
+    }
+
+    /// <summary>Lets one class's validation see the candidate values of another, through its monitor.</summary>
+    private sealed class TrialCache<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicParameterlessConstructor)] T>(IServiceProvider root) : OptionsCache<T>
+        where T : class
+    {
+        public override T GetOrAdd(string? name, Func<T> createOptions) =>
+            ConfigurationReadScope.IsInTrial ? root.GetRequiredService<Trial<T>>().Create(name ?? Options.DefaultName) : base.GetOrAdd(name, createOptions);
     }
 }

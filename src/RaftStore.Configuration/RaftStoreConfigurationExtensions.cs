@@ -109,7 +109,7 @@ public static class RaftStoreConfigurationExtensions
     public static IServiceCollection AddRaftStoreConfiguration(this IServiceCollection services)
     {
         ArgumentNullException.ThrowIfNull(services);
-        ConfigurationHostSetup.AddTo(services);
+        ConfigurationHostSetup.AddTo(services, mayValidate: true);
         return services;
     }
 

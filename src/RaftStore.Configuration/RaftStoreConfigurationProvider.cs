@@ -2,6 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Threading.Channels;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
 using Microsoft.Extensions.Primitives;
 using RaftStore.Client;
 
@@ -415,7 +416,15 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
 
                 Apply(loaded);
                 _unsaved.Writer.TryWrite(loaded);
-                OnReload();
+                try
+                {
+                    OnReload();
+                }
+                catch (AggregateException e) when (Validates && e.GetBaseException() is OptionsValidationException)
+                {
+                    // The revision is valid, so one class was validated against another that had not reloaded yet.
+                    OnReload();
+                }
             }
             catch (Exception e)
             {

@@ -26,6 +26,9 @@ public readonly record struct GrantLeaseCommand(long Id, long TtlMs, bool IsSess
     /// </summary>
     internal const int IdsPerEntry = 1024;
 
+    /// <summary>The start of the ids for large transactions. A double still holds them exactly.</summary>
+    private const long FurtherIds = 1L << 52;
+
     private const byte SessionFlag = 1;
 
     /// <inheritdoc/>
@@ -90,7 +93,7 @@ public readonly record struct GrantLeaseCommand(long Id, long TtlMs, bool IsSess
         string? lockOwner = null
     )
     {
-        long chosen = id != 0 ? id : state.Leases.FreeIdFrom(state.AppliedIndex * IdsPerEntry);
+        long chosen = id != 0 ? id : state.Leases.FreeIdFrom(NextIdOf(state));
         state.Leases.Add(
             new KvLease(chosen, ttlMs, state.ClusterTimeMs, isSingleKey)
             {
@@ -104,4 +107,13 @@ public readonly record struct GrantLeaseCommand(long Id, long TtlMs, bool IsSess
         );
         return new LeaseGrant(chosen, ttlMs);
     }
+
+    /// <summary>
+    /// Where the search for a free id begins. A large transaction takes its further ids from a range of their own, so
+    /// that it neither searches its earlier ones nor uses up those of later entries.
+    /// </summary>
+    private static long NextIdOf(KvState state) =>
+        ++state.LeasesOfEntry <= KvTransaction.MaxOperationsBeforeV20
+            ? state.AppliedIndex * IdsPerEntry
+            : FurtherIds + (state.AppliedIndex * KvTransaction.MaxOperations) + state.LeasesOfEntry;
 }

@@ -191,6 +191,9 @@ internal sealed class KvState
     /// </summary>
     internal long Steps { get; set; }
 
+    /// <summary>How many lease ids the store has chosen for the current entry.</summary>
+    internal int LeasesOfEntry { get; set; }
+
     /// <summary>
     /// Another work counter: the uncompressed length of the compressed values in the applied commands. This counter is
     /// not replicated.
@@ -293,6 +296,7 @@ internal sealed class KvState
     /// <summary>Starts an entry.</summary>
     internal void BeginEntry(long index, long clusterTimeMs)
     {
+        LeasesOfEntry = 0;
         if (index != AppliedIndex + 1)
         {
             KvInvariant.Broken($"entry {index} cannot be applied after entry {AppliedIndex}");

@@ -25,6 +25,9 @@ internal sealed class RequestMemory : IDisposable
     /// </summary>
     private const int PartBytes = 512;
 
+    /// <summary>A full branch, as many comparisons, and a short other branch.</summary>
+    public const int AdmittedParts = (2 * KvTransaction.MaxOperations) + 128;
+
     /// <summary>A body makes progress in steps of this size, so that a trickle cannot keep its memory.</summary>
     private const int StepBytes = 4 << 10;
 
@@ -71,14 +74,13 @@ internal sealed class RequestMemory : IDisposable
     public Problem? Stall { get; private set; }
 
     /// <summary>
-    /// The memory to hold for a transaction's comparisons and operations. Even the smallest node must admit
-    /// <see cref="KvTransaction.MaxParts"/> beside their message, so those take at most half of the largest permit.
+    /// The memory to hold for a transaction's comparisons and operations. Even the smallest node must admit a full
+    /// branch with as many comparisons, so those take at most what is left of the largest permit, and then run alone.
     /// </summary>
+    /// <param name="roomBytes">The largest permit, less the message.</param>
     /// <param name="objectsPerPart">How many of the counted objects one part may have.</param>
-    public static long BytesForParts(long objects, long maxPermitBytes, int objectsPerPart = 1) =>
-        objects <= KvTransaction.MaxParts * objectsPerPart
-            ? Math.Min(objects * PartBytes, maxPermitBytes / 2)
-            : objects * PartBytes;
+    public static long BytesForParts(long objects, long roomBytes, int objectsPerPart = 1) =>
+        objects <= AdmittedParts * objectsPerPart ? Math.Clamp(roomBytes, 0, objects * PartBytes) : objects * PartBytes;
 
     /// <summary>Raises the request's memory to the given size, if there is room now.</summary>
     public bool TryHold(long bytes) => _permit.TryGrowTo(bytes, mayEvict: true);

@@ -19,7 +19,9 @@ internal sealed record Problem(ProblemType Type, string Detail)
     /// </summary>
     public long DeletedRevision { get; init; }
 
-    /// <summary>For a write whose response is lost: the store's revision after it, unless a comparison failed.</summary>
+    /// <summary>
+    /// For a write whose response is lost: the store's revision after it, unless a comparison failed.
+    /// </summary>
     public long? AppliedRevision { get; init; }
 
     /// <summary>

@@ -401,7 +401,7 @@ internal sealed class KvService(
             ? read.Problem
             : new Problem(
                 ProblemType.InvalidRequest,
-                $"Until you run kvctl upgrade finalize, a transaction may have {KvTransaction.MaxOperationsBeforeV20} operations, and no comparison unchangedSince."
+                $"Until you run kvctl upgrade finalize, a transaction may have {KvTransaction.MaxOperationsBeforeV20} operations, and no unchangedSince."
             );
     }
 

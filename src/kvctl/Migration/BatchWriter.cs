@@ -155,6 +155,7 @@ internal static class BatchWriter
             transaction.IfUnchangedSince(range, revision);
         }
 
+        plan.Kept.ForEach(kept => transaction.IfRevision(kept.Key, kept.ModRevision));
         foreach (ImportChange change in batch)
         {
             if (plan.MustBeUnchanged)

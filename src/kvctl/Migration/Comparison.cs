@@ -14,8 +14,8 @@ internal sealed class Comparison
 
     public List<ImportChange> Changes { get; } = [];
 
-    /// <summary>How many keys already have their value.</summary>
-    public long Unchanged { get; private set; }
+    /// <summary>The keys that already have their value, and no lease that would take it away.</summary>
+    public List<(ByteSequence Key, long ModRevision)> Unchanged { get; } = [];
 
     /// <summary>The keys that are not pruned, because they have a lease.</summary>
     public List<ByteSequence> Leased { get; } = [];
@@ -61,9 +61,9 @@ internal sealed class Comparison
             Permanent = (Permanent.Count + 1, Math.Max(Permanent.HighestModRevision, stored.ModRevision));
         }
 
-        if (value is not null && stored.Value == value)
+        if (value is not null && stored.Value == value && stored.Lease == 0)
         {
-            Unchanged++;
+            Unchanged.Add((stored.Key, stored.ModRevision));
         }
         else if (value is not null || (prunes && stored.Lease == 0))
         {

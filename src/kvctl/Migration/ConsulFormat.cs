@@ -48,6 +48,11 @@ internal static class ConsulFormat
         try
         {
             var item = JsonElement.ParseValue(ref reader);
+            if (item.TryGetProperty("modRevision", out _) || item.TryGetProperty("mod_revision", out _))
+            {
+                throw new InvalidDataException("is an item of kvctl list or of etcd, not of Consul; import the whole listing to see how to convert it");
+            }
+
             JsonElement value = item.GetProperty("value");
             ImportChange put = new(
                 item.GetProperty("key").GetString() ?? "",

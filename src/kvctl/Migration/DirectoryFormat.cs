@@ -8,7 +8,7 @@ namespace RaftStore.Kvctl.Migration;
 /// Reads a directory with one file for each key. Names that begin with a dot are left out, such as <c>.git</c>, and
 /// <c>..data</c> in a volume of Kubernetes.
 /// </summary>
-internal sealed class DirectoryFormat(string root, SettingList settings)
+internal sealed class DirectoryFormat(string root, SettingList settings, Action<string> warn)
 {
     /// <summary>Adds the files of a directory at or below the root.</summary>
     /// <param name="section">The directory's key; empty for the root.</param>
@@ -21,9 +21,14 @@ internal sealed class DirectoryFormat(string root, SettingList settings)
             foreach (string entry in Directory.EnumerateFileSystemEntries(directory).Order(StringComparer.Ordinal))
             {
                 path = entry;
-                if (Path.GetFileName(path) is not ['.', ..] and var name)
+                string name = Path.GetFileName(path);
+                if (name[0] != '.')
                 {
                     Add(path, SettingList.KeyOf(section, name));
+                }
+                else if (!name.StartsWith("..") && !name.StartsWith(".git"))
+                {
+                    warn($"warning: skipping '{path}', because its name begins with a dot");
                 }
             }
         }

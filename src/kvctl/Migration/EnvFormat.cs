@@ -11,29 +11,34 @@ internal static partial class EnvFormat
 {
     private const string Separator = "__";
 
-    // The parser would replace $NAME by a variable of this process, and read COLOR=#fff as empty. So both are hidden
-    // behind noncharacters. It unescapes \? wherever it unescapes \$.
-    private const string HiddenDollar = "?\uFDD0";
-    private const string BeforeHash = "\uFDD1";
+    // The parser would replace $NAME by a variable of this process, read COLOR=#fff as empty, and find C's escapes in
+    // "CORP\admin". So these characters are hidden behind noncharacters. It unescapes \? wherever it unescapes \$.
+    private static readonly Dictionary<string, string> Hidden = new()
+    {
+        ["$"] = "?\uFDD0",
+        ["#"] = "\uFDD1",
+        ["\\"] = "\uFDD2",
+    };
 
     /// <summary>Reads a <c>.env</c> file. If it has a name twice, the last value counts, as in a shell.</summary>
     public static void Read(SourceText text, SettingList settings)
     {
         string lines = text.ToString();
+        if (lines.Count('\n') > SettingList.MaxCount)
+        {
+            throw text.Error($"line {SettingList.MaxCount + 1}", SettingList.TooLarge().Message);
+        }
+
         string name = "";
         try
         {
-            string hidden = lines.Replace("$", HiddenDollar).Replace("=#", $"={BeforeHash}#");
-            foreach (
-                KeyValuePair<string, string> variable in Env.LoadContents(hidden, LoadOptions.NoEnvVars())
-                    .Reverse()
-                    .DistinctBy(pair => pair.Key)
-            )
+            string masked = Misread().Replace(lines, found => Hidden.GetValueOrDefault(found.Value, found.Value));
+            foreach (KeyValuePair<string, string> variable in Env.LoadContents(masked, LoadOptions.NoEnvVars()).Reverse().DistinctBy(pair => pair.Key).Reverse())
             {
                 name = variable.Key;
                 settings.Add(
                     name.Split(Separator).Aggregate("", SettingList.KeyOf),
-                    Encoding.UTF8.GetBytes(variable.Value.Replace(HiddenDollar, "$").Replace(BeforeHash, ""))
+                    Encoding.UTF8.GetBytes(Hidden.Aggregate(variable.Value, (value, pair) => value.Replace(pair.Value, pair.Key)))
                 );
             }
         }
@@ -48,10 +53,6 @@ internal static partial class EnvFormat
         {
             int offset = Regex.Match(lines, $@"(?m)^(\w+ +| *){Regex.Escape(name)} *=").Index;
             throw text.Error($"line {lines.AsSpan(0, offset).Count('\n') + 1}", e.Message);
-        }
-        catch (OverflowException)
-        {
-            throw text.Error("a value", @"has an octal escape above \377; put the value in single quotes");
         }
     }
 
@@ -104,6 +105,10 @@ internal static partial class EnvFormat
             : $"'{value}'";
         return $"{name}={quoted}\n";
     }
+
+    /// <summary>A doubled backslash is matched only so that its second half is not.</summary>
+    [GeneratedRegex("""\\\\|\\(?![n"$`])|\$|(?<==)#""")]
+    private static partial Regex Misread();
 
     [GeneratedRegex(@"^[A-Za-z_][A-Za-z0-9_.-]*\z")]
     private static partial Regex Name();

@@ -25,6 +25,7 @@ internal static class FileFormat
             ".JSON" => Json,
             ".YAML" or ".YML" => Yaml,
             ".ENV" => Env,
+            not ".NDJSON" when Path.GetFileName(path).StartsWith(".env.") => Env,
             _ => Ndjson,
         };
 
@@ -33,7 +34,7 @@ internal static class FileFormat
 
     /// <summary>
     /// The largest file, in bytes. A parser needs many times that much memory, so that the limits of a file of settings
-    /// keep an import below 256 MiB.
+    /// keep its reading below 256 MiB.
     /// </summary>
     public static long MaxBytesOf(string format) =>
         format switch

@@ -77,6 +77,10 @@ internal sealed class ImportFile(Session session, string path, string format) : 
         }
 
         Puts = puts.Select(put => put with { Key = (byte[])[.. folder, .. put.Key.Span] });
+        if (!FileFormat.HasSettings(format) && keyOutsideFolder.Span.Contains((byte)'/'))
+        {
+            session.Note($"--prefix goes in front of whole keys such as '{TerminalEscaper.Line(keyOutsideFolder.Span)}'. To replace a prefix, use kvctl copy");
+        }
     }
 
     public void Dispose() => _input?.Dispose();
@@ -86,7 +90,7 @@ internal sealed class ImportFile(Session session, string path, string format) : 
         SettingList settings = new();
         if (format == FileFormat.Dir)
         {
-            new DirectoryFormat(path, settings).Read(path, section: "");
+            new DirectoryFormat(path, settings, session.Note).Read(path, section: "");
             return settings.Items;
         }
 

@@ -34,8 +34,11 @@ internal sealed record ImportPlan(
     /// <summary>A range in which nobody else may have written after a revision; null for no such condition.</summary>
     public (KeyRange Range, long Revision)? Guard { get; init; }
 
-    /// <summary>Whether all changes fit into one request.</summary>
-    public bool IsAtomic { get; } =
+    /// <summary>Keys that are not written, but must still have these revisions.</summary>
+    public List<(ByteSequence Key, long ModRevision)> Kept { get; init; } = [];
+
+    /// <summary>Whether all changes go into one request.</summary>
+    public bool IsAtomic { get; init; } =
         !Split(Changes, KvTransaction.MaxOperations, MaxTransactionBytes, MustBeUnchanged).Skip(1).Any();
 
     /// <summary>The changes of each request, in order.</summary>

@@ -9,11 +9,11 @@ internal static class NdjsonFormat
 {
     /// <summary>The end of the error for the output of <c>etcdctl get -w json</c>.</summary>
     public const string EtcdDump =
-        "is a dump of etcd. To import its permanent keys, use: jq -c '.kvs[] | select(.lease == null) | {key, value: (.value // \"\"), encoding: \"base64\"}' FILE | kvctl import -";
+        "is a dump of etcd. Unless it was made with --keys-only, this converts its permanent keys: jq -c '.kvs[] | select(.lease == null) | {key, value: (.value // \"\"), encoding: \"base64\"}' FILE > keys.ndjson";
 
     /// <summary>The end of the error for the output of <c>kvctl list -o json</c>.</summary>
     public const string ListDump =
-        "is the output of kvctl list. Use kvctl export instead, or: jq -c '.items[] | select(.lease == null)' FILE | kvctl import -";
+        "is the output of kvctl list. Use kvctl export instead, or convert it: jq -c '.items[] | select(.lease == null)' FILE > keys.ndjson";
 
     /// <summary>The largest value fits into such a line as base64.</summary>
     private const int MaxLineBytes = 24 << 20;

@@ -27,6 +27,8 @@ internal sealed class Release(
 
     private string Verb => session.Parsed.CommandResult.Command.Name;
 
+    private bool AllowsBatches => MayBatch || options.InBatches.GetValue(session);
+
     private bool IsDryRun => options.DryRun.GetValue(session);
 
     /// <summary>
@@ -38,6 +40,7 @@ internal sealed class Release(
     {
         long? required = options.IfRevision.GetValue(session);
         List<(ByteSequence, long?)> attempted = [];
+        bool knowsGuard = true;
         for (int attempt = 0; attempt < MaxAttempts; attempt++)
         {
             if (required is { } since && await FindConflictAsync(desired.Range, since) is { } conflict)
@@ -47,7 +50,7 @@ internal sealed class Release(
             }
 
             Comparison found = await Comparison.ReadAsync(session.Client, desired, IsDryRun, cancellationToken);
-            ImportPlan plan = ImportPlan.Of(found.Changes, found.Unchanged);
+            ImportPlan plan = ImportPlan.Of(found.Changes, found.Unchanged.Count);
 
             // The same changes again mean that the conflict was on keys that stay as they are, such as heartbeats.
             bool isRepeated = attempt > 0 && attempted.SequenceEqual(SummaryOf(plan));
@@ -59,27 +62,28 @@ internal sealed class Release(
 
             if (IsDryRun)
             {
-                return await PreviewAsync(plan, found.Revision);
+                await PreviewAsync(plan, found.Revision);
+                return options.ExitCode.GetValue(session) && found.Changes.Count > 0 ? ExitCode.ConditionFailed : ExitCode.Ok;
             }
 
-            long? unchangedSince = required ?? (plan.IsAtomic && !isRepeated ? found.Revision : null);
+            if (required is not null || (plan.IsAtomic && knowsGuard))
+            {
+                plan = (isRepeated && required is null ? GuardEachKey(found) : null) ?? plan with { Guard = (desired.Range, required ?? found.Revision) };
+            }
+
             try
             {
-                int code = await WriteAsync(
-                    plan with
-                    {
-                        Guard = unchangedSince is { } revision ? (desired.Range, revision) : null,
-                    }
-                );
+                int code = await WriteAsync(plan);
                 if (code == ExitCode.Ok || !plan.IsAtomic)
                 {
                     return code;
                 }
             }
             catch (RaftStoreException refused)
-                when (refused.Status == 400 && required is null && unchangedSince is not null)
+                when (refused.Status == 400 && required is null && knowsGuard && plan.IsAtomic)
             {
-                // Until its upgrade is finalized, a cluster does not know the guard. The next attempt has none.
+                // Until its upgrade is finalized, a cluster does not know the guard.
+                knowsGuard = false;
             }
         }
 
@@ -98,7 +102,17 @@ internal sealed class Release(
             session.Note($"this {Verb} is not atomic, so readers will see it in parts: {ImportPlan.Limits}");
         }
 
-        (bool isComplete, long? revision) = await BatchWriter.WriteAsync(session, plan, prefix, cancellationToken);
+        (bool isComplete, long? revision) = (false, null);
+        try
+        {
+            (isComplete, revision) = await BatchWriter.WriteAsync(session, plan, prefix, cancellationToken);
+        }
+        catch (RaftStoreException refused) when (refused.Status == 400 && plan is { IsAtomic: true, Guard: null, Kept: [] } && AllowsBatches)
+        {
+            // Until its upgrade is finalized, a cluster takes only small transactions.
+            return await WriteAsync(plan with { IsAtomic = false });
+        }
+
         if (!isComplete)
         {
             return ExitCode.ConditionFailed;
@@ -111,6 +125,12 @@ internal sealed class Release(
         );
         return ExitCode.Ok;
     }
+
+    /// <summary>A plan that requires only the release's own keys to be as they were; null if that is too large.</summary>
+    private static ImportPlan? GuardEachKey(Comparison found) =>
+        ImportPlan.Of(found.Changes.Concat(found.Unchanged.Select(kept => new ImportChange(kept.Key, []))), null, mustBeUnchanged: true).IsAtomic
+            ? ImportPlan.Of(found.Changes, found.Unchanged.Count, mustBeUnchanged: true) with { Kept = found.Unchanged }
+            : null;
 
     private static List<(ByteSequence, long?)> SummaryOf(ImportPlan plan) =>
         [.. plan.Changes.Select(change => (change.Key, change.Before?.ModRevision))];
@@ -147,7 +167,7 @@ internal sealed class Release(
     /// <returns>False if the user declines.</returns>
     private async Task<bool> CheckAsync(Comparison found, ImportPlan plan)
     {
-        if (!plan.IsAtomic && !MayBatch && !options.InBatches.GetValue(session))
+        if (!plan.IsAtomic && !AllowsBatches)
         {
             Refuse(
                 $"this {Verb} would not be atomic: {ImportPlan.Limits}. Split the prefix, or add --in-batches to let readers see it in parts"
@@ -188,10 +208,11 @@ internal sealed class Release(
     private void Refuse(string reason) =>
         session.Note(IsDryRun ? $"warning: {reason}" : throw new UsageException(reason));
 
-    private async Task<int> PreviewAsync(ImportPlan plan, long revision)
+    private async Task PreviewAsync(ImportPlan plan, long revision)
     {
         await BatchWriter.CheckSizesAsync(session, plan, cancellationToken);
         bool withValues = !options.KeysOnly.GetValue(session);
+try {
         if (session.IsJson)
         {
             ImportOutput output = new(plan.Puts, plan.Deletes, plan.Unchanged, plan.IsAtomic, revision)
@@ -208,10 +229,10 @@ internal sealed class Release(
             await DiffCommand.PrintTextAsync(session.Io, plan.Differences.ToAsyncEnumerable(), withValues);
             session.Note($"dry run at revision {revision}: would {Verb} {Summarize(plan, "delete")}");
         }
-
-        return options.ExitCode.GetValue(session) && plan.Puts + plan.Deletes > 0
-            ? ExitCode.ConditionFailed
-            : ExitCode.Ok;
+} catch (OutputException e) when (e.IsBrokenPipe)
+{
+// A reader that cuts a long diff must not turn the exit code for drift into success.
+}
 
         PairOutput? PairOf(StoreEntry? entry) => entry is null ? null : PairOutput.Of(entry, withValues);
     }

@@ -49,12 +49,12 @@ internal sealed class YamlReader(SourceText text, SettingList settings)
 
             settings.RefuseDump();
         }
-        catch (Exception e) when (e is YamlException or InvalidDataException or InvalidOperationException)
+        catch (Exception e) when (e is YamlException or InvalidDataException or InvalidOperationException or ArgumentException)
         {
             (Mark at, Mark end) = e is YamlException yaml ? (yaml.Start, yaml.End) : (_position, _position);
             throw text.Error(
                 end.Line > at.Line ? $"line {at.Line} to line {end.Line}" : $"line {at.Line}, column {at.Column}",
-                e is InvalidDataException ? e.Message : $"is not valid YAML: {e.Message}"
+                e is InvalidDataException ? e.Message : $"is not valid YAML: {(e is YamlException ? e.Message : "a bracket that follows is not closed, or an escape is wrong")}"
             );
         }
     }

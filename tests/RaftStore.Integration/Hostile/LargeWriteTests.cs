@@ -33,9 +33,9 @@ public sealed class LargeWriteTests(ITestOutputHelper output)
         using ConfinedCluster nodes = new(size: 3, limitMiB);
         await nodes.StartAsync();
         await nodes.FillAsync(share: 0.8, new Random(1));
+        using AccountClient root = nodes.ConnectAsRoot();
         if (valueBytes > DefaultValueBytes)
         {
-            using AccountClient root = nodes.ConnectAsRoot();
             await root.JsonAsync(HttpMethod.Patch, "/v1/cluster/settings", new { valueBytesMax = 16 << 20 });
         }
 
@@ -49,10 +49,12 @@ public sealed class LargeWriteTests(ITestOutputHelper output)
         ConcurrentDictionary<string, int> applied = [];
         using CancellationTokenSource over = new(TimeSpan.FromSeconds(Knobs.Number("LARGE_SECONDS") ?? 300));
         Task<int[]> refused = Concurrently.RunAsync(clients, WriteAsync);
+        Task compacting = Task.CompletedTask;
         long peakBytes = 0;
         while (!refused.IsCompleted && nodes.Cluster.Nodes.All(node => node.IsRunning))
         {
             peakBytes = Math.Max(peakBytes, nodes.Groups.Max(group => group.AnonymousBytes));
+            compacting = compacting.IsCompleted ? MakeRoomAsync() : compacting;
             await Eventually.PassAsync(TimeSpan.FromMilliseconds(10));
         }
 
@@ -72,8 +74,24 @@ public sealed class LargeWriteTests(ITestOutputHelper output)
         foreach ((string name, Func<AccountClient, Task> send) in writes)
         {
             await Eventually.HoldsAsync($"the write '{name}' is applied", async () =>
-                await Record.ExceptionAsync(() => send(alone)) is null
-            );
+            {
+                await MakeRoomAsync();
+                return await Record.ExceptionAsync(() => send(alone)) is null;
+            });
+        }
+
+        // The limit for a value above 4 MiB falls as the store fills, and the history would soon fill it.
+        async Task MakeRoomAsync()
+        {
+            if (valueBytes > 4 << 20)
+            {
+                await Record.ExceptionAsync(async () =>
+                {
+                    JsonElement status = await root.JsonAsync(HttpMethod.Get, "/v1/status");
+                    await root.JsonAsync(HttpMethod.Post, "/v1/compact", new { revision = status.GetProperty("revision").GetInt64() });
+                });
+                await Eventually.PassAsync(TimeSpan.FromMilliseconds(500));
+            }
         }
 
         async Task<int> WriteAsync(int client)

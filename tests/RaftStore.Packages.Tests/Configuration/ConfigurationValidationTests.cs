@@ -73,6 +73,22 @@ public sealed class ConfigurationValidationTests(SingleNode node) : IDisposable
     }
 
     [Fact]
+    public async Task Validation_AgainstAnotherClass_SeesThatClassesCandidate()
+    {
+        await node.Client.Txn().Put(_prefix + "Limits/Max", "10").Put(_prefix + "Size", "5").CommitAsync();
+        using IHost host = await StartAsync(builder =>
+            builder.Services.AddOptions<Pool>().Bind(builder.Configuration).Validate<IOptionsMonitor<Limits>>((pool, limits) => pool.Size <= limits.CurrentValue.Max).ValidateOnStart()
+        );
+
+        await node.Client.PutAsync(_prefix + "Limits/Max", "2");
+        await host.LoggedAsync("Pool is invalid");
+        Assert.Equal(10, MaxOf(host));
+        await node.Client.Txn().Put(_prefix + "Limits/Max", "100").Put(_prefix + "Size", "50").CommitAsync();
+
+        await UntilAsync("both apply", () => Record.Exception(() => Assert.Equal(50, host.Get<IOptionsMonitor<Pool>>().CurrentValue.Size)) is null);
+    }
+
+    [Fact]
     public async Task HostBuilder_WithTheServices_Validates()
     {
         await node.Client.PutAsync(_prefix + "Max", "fifty");
@@ -113,6 +129,11 @@ public sealed class ConfigurationValidationTests(SingleNode node) : IDisposable
             .ValidateOnStart();
         builder.Services.Configure<Limits>("never read", builder.Configuration.GetSection("Unused"));
         return builder.StartAsync();
+    }
+
+    private sealed class Pool
+    {
+        public int Size { get; set; }
     }
 
     private sealed class Limits

@@ -97,6 +97,25 @@ public sealed class GoldenDataTests : IDisposable
     }
 
     [Theory]
+    [InlineData(100, "", 0)]
+    [InlineData(200, "--in-batches", 0)]
+    [InlineData(200, "", 2)]
+    public async Task Import_BeforeTheUpgradeIsFinalized_UsesOnlyWhatVersion19Has(int settings, string option, int code)
+    {
+        string golden = Unpack(19);
+        using IRunningProgram process = Start(Path.Combine(golden, "data"), "--data-key-file", Path.Combine(golden, "key"));
+        await _cluster.HoldsAsync("it is ready", Node.Http.IsReadyAsync);
+        string import = $"import - --format env --prefix new/ --user root:secret --timeout 2m --endpoints {Node.ClientAddress} {option}";
+
+        Kvctl.Tests.Fakes.Shell.Ran ran = await Kvctl.Tests.Fakes.Shell.RunAsync(
+            import.TrimEnd().Split(' '),
+            System.Text.Encoding.UTF8.GetBytes(string.Concat(Enumerable.Range(0, settings).Select(i => $"S{i}=1\n")))
+        );
+
+        Assert.Equal((code, code != 0), (ran.Code, ran.Error.Contains("kvctl upgrade finalize")));
+    }
+
+    [Theory]
     [InlineData(129, "")]
     [InlineData(1, """{"prefix":"new/","target":"unchangedSince","op":"=","value":1}""")]
     public async Task Transaction_ThatVersion19CannotDecode_IsRefusedUntilTheUpgradeIsFinalized(

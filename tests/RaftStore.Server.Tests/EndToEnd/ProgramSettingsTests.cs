@@ -59,6 +59,17 @@ public sealed class ProgramSettingsTests
         );
 
     [Fact]
+    public Task Preview_ReaderLeavesEarly_StillReportsDrift() =>
+        RunAsync(
+            """
+            seq -f 'S%g=1' 10000 >many.env
+            kvctl import many.env --prefix app/ --dry-run --exit-code 2>/dev/null | head -1
+            echo "${PIPESTATUS[0]}"
+            """,
+            "--- /dev/null\n3"
+        );
+
+    [Fact]
     public Task Get_Wait_PrintsTheKeyOnceItExists() =>
         RunAsync(
             """

@@ -128,7 +128,10 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
             type == typeof(WatchRequest) || type == typeof(MemberAddRequest) || type == typeof(MemberUpdateRequest);
         long partBytes =
             type == typeof(TxnRequest)
-                ? RequestMemory.BytesForParts(TxnRequest.CountParts(message), budget.Transfers.MaxPermitBytes)
+                ? RequestMemory.BytesForParts(
+                    TxnRequest.CountParts(message),
+                    budget.Transfers.MaxPermitBytes - message.Length
+                )
                 : 0;
         long listBytes = hasLists ? message.Length * ListFactor : 0;
         if (message.Length + partBytes + listBytes > budget.Transfers.MaxPermitBytes)
@@ -148,7 +151,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
     {
         long bytes = RequestMemory.BytesForParts(
             json.Count((byte)'{'),
-            budget.Transfers.MaxPermitBytes,
+            budget.Transfers.MaxPermitBytes - json.Length,
             objectsPerPart: 2
         );
         if (bytes <= FreeBytes || ApiRequest.Of(context).IsPublic || new RequestMemory(context).TryHold(bytes))

@@ -35,6 +35,22 @@ public sealed class LargeTransactionTests
     }
 
     [Fact]
+    public void Transaction_WithThousandsOfTtls_LeavesLaterEntriesTheirLeaseIds()
+    {
+        KvOperations puts = new();
+        for (int i = 0; i < KvTransaction.MaxOperations; i++)
+        {
+            puts.Put(new PutCommand(Bytes.Numbered("k", i), "1"u8, lease: LeaseBinding.WithTtl(1000)));
+        }
+
+        _store.ApplyNext(puts.ToTransaction().ToBytes());
+        KvResult next = _store.ApplyNext(new GrantLeaseCommand(0, 1000).Encode().ToArray());
+
+        Assert.Equal(KvTransaction.MaxOperations, _store.Current.ItemsAt(2).DistinctBy(item => item.Lease).Count());
+        Assert.Equal(_store.Current.AppliedIndex * GrantLeaseCommand.IdsPerEntry, next.Lease!.Value.Id);
+    }
+
+    [Fact]
     public void Check_RandomNesting_FindsAConflictExactlyIfOnePathHasOne()
     {
         Random random = new(110);

@@ -22,7 +22,7 @@ public sealed class TtlWarningTests(ImportStore store) : IClassFixture<ImportSto
     [InlineData("undo REVISION --yes", "", false)]
     [InlineData("import -", """{"key":"KEY","value":"2","encoding":"utf8"}""", true)]
     [InlineData("import - --format json", """{"KEY":2}""", true)]
-    [InlineData("import - --format json", """{"KEY":1}""", false)]
+    [InlineData("import - --format json", """{"KEY":1}""", true)]
     [InlineData(
         "txn -",
         """{"encoding":"utf8","success":[{"get":{"key":"a"}},{"put":{"key":"KEY","value":"2"}}]}""",

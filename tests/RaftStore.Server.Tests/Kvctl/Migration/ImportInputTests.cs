@@ -31,6 +31,7 @@ public sealed class ImportInputTests
         "line 2, column 1 of standard input is not an object with"
     )]
     [InlineData("consul", "[{\"key\":\"\",\"value\":\"\"}]", "has an empty key")]
+    [InlineData("consul", """[{"key":"port","value":"8080","modRevision":2}]""", "not of Consul")]
     [InlineData("consul", "[1]", "line 1, column 2")]
     [InlineData("ndjson", Line + Line + Line + "{", "line 4 of standard input is not a JSON object")]
     [InlineData(

@@ -60,12 +60,22 @@ public sealed class ReleaseTests(ImportStore store) : IClassFixture<ImportStore>
         Assert.Equal(["a=1"], await store.ListAsync(_prod));
     }
 
-    [Fact]
-    public async Task Import_SeveralAtOnce_LeaveOnlyWholeFiles()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Import_SeveralAtOnce_LeaveOnlyWholeFiles(bool hasHeartbeat)
     {
         const int Writers = 4;
-        await ReleaseAsync(Document(Writers, _ => 0));
+        await ReleaseAsync(Document(Writers, i => i == 0 ? 1 : 0));
         long first = await store.RevisionAsync();
+        using CancellationTokenSource over = new();
+        Task beating = Task.Run(async () =>
+        {
+            while (hasHeartbeat && !over.IsCancellationRequested)
+            {
+                await store.Client.Txn().Put(_prod + "alive", "yes", TimeSpan.FromHours(1)).CommitAsync();
+            }
+        });
 
         // Each file differs from the others in a key of its own, so a mixture has two ones.
         for (int round = 0; round < 10; round++)
@@ -78,6 +88,8 @@ public sealed class ReleaseTests(ImportStore store) : IClassFixture<ImportStore>
             Array.ForEach(ran, one => one.AssertOk());
         }
 
+        await over.CancelAsync();
+        await beating;
         for (long revision = await store.RevisionAsync(); revision > first; revision--)
         {
             ListPage then = await store.Client.ListPageAsync(KeyRange.Prefix(_prod), new() { Revision = revision });
@@ -86,22 +98,13 @@ public sealed class ReleaseTests(ImportStore store) : IClassFixture<ImportStore>
     }
 
     [Fact]
-    public async Task Import_BesideAHeartbeatUnderThePrefix_Succeeds()
+    public async Task Import_SameValueWithATtl_BecomesPermanent()
     {
-        using CancellationTokenSource over = new();
-        Task beating = Task.Run(async () =>
-        {
-            while (!over.IsCancellationRequested)
-            {
-                await store.Client.Txn().Put(_prod + "alive", "1", TimeSpan.FromHours(1)).CommitAsync();
-            }
-        });
+        await store.Client.Txn().Put(_prod + "a", "1", TimeSpan.FromHours(1)).CommitAsync();
 
-        Shell.Ran ran = await ReleaseAsync(Document(2000, _ => 1));
-        await over.CancelAsync();
-        await beating;
+        (await ReleaseAsync("""{"a":1}""")).AssertReports(0, "makes it permanent");
 
-        ran.AssertOk();
+        Assert.Equal(0, (await store.Client.GetAsync(_prod + "a"))!.Lease);
     }
 
     [Fact]
@@ -181,7 +184,8 @@ public sealed class ReleaseTests(ImportStore store) : IClassFixture<ImportStore>
 
         refused.AssertReports(2, "use kvctl copy");
         Assert.Equal(["a=1"], kept);
-        Assert.Equal((0, ""), (forced.Code, forced.Error));
+        forced.AssertReports(0, "To replace a prefix, use kvctl copy");
+        Assert.DoesNotContain("not raised", forced.Error);
     }
 
     [Fact]

@@ -68,6 +68,7 @@ public sealed class SettingFormatTests(ImportStore store) : IClassFixture<Import
     [InlineData("yaml", "a: &a {x: {p: 1}, y: 2}\nb: {x: {q: 3}, <<: *a}", "a/x/p=1|a/y=2|b/x/q=3|b/y=2")]
     [InlineData("yaml", "a: &a {x: 1}\nb: &b {x: 2}\nc: {<<: [*b, *a]}", "a/x=1|b/x=2|c/x=2")]
     [InlineData("env", "A=pa$$word\nB=${PATH}\nC=\"$PATH \\$x\"\nD='\\$x'", "A=pa$$word|B=${PATH}|C=$PATH $x|D=\\$x")]
+    [InlineData("env", @"A=""CORP\admin\temp\1\344 \\a""", @"A=CORP\admin\temp\1\344 \a")]
     [InlineData("env", "A=#fff\nB=\nC=a=b\nD=C:\\temp\nE=1\nE=2", "A=#fff|B=|C=a=b|D=C:\\temp|E=2")]
     [InlineData("env", "A=\"one\r\ntwo\\nthree\"\r\n", "A=one\ntwo\nthree")]
     public async Task Import_Syntax_KeepsTheText(string format, string file, string expected)
@@ -85,6 +86,9 @@ public sealed class SettingFormatTests(ImportStore store) : IClassFixture<Import
     [InlineData("a.yaml", "a: 1\nb: !vault x", "line 2, ", "has a tag")]
     [InlineData("a.yaml", "a: &a [*a]", "line 1, ", "an alias without an anchor")]
     [InlineData("a.yaml", "a: {{ .Values.a }}", "line 1, ", "has a name that is no text")]
+    [InlineData("a.yaml", "a: 1\nb: [1, 2\nc: 3", "line ", "is not valid YAML")]
+    [InlineData("a.yaml", "a: \"\\UFFFFFFFF\"", "line 1", "is not valid YAML")]
+    [InlineData(".env.production", "nonsense", "line 1 ", "is not NAME=VALUE")]
     [InlineData("a.yaml", "- a", "line 1, ", "is not a mapping")]
     [InlineData("a.env", "A=1\nnonsense\nB=2", "line 2 ", "is not NAME=VALUE")]
     [InlineData("a.env", "A=1\nB=\"open\nC=2", "line 2 ", "is not NAME=VALUE")]

@@ -16,7 +16,9 @@ internal sealed class GetBatchHandler(KvService store, CommonHeaders common)
     /// <summary>A longer value is left to the general path, which streams it instead of copying it first.</summary>
     private const int MaxValueBytes = 8 << 10;
 
-    /// <summary>The .NET client's largest batch. More values would need memory that this path does not reserve.</summary>
+    /// <summary>
+    /// The .NET client's largest batch. More values would need memory that this path does not reserve.
+    /// </summary>
     private const int MaxKeys = 128;
 
     /// <summary>How much JSON is collected before it is passed to Kestrel, where each write takes a lock.</summary>

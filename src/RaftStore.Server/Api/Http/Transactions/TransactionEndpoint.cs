@@ -59,7 +59,10 @@ internal sealed class TransactionEndpoint(KvService store, CommonHeaders common)
             return refusedBefore;
         }
 
-        long partBytes = RequestMemory.BytesForParts(transaction.Parts, request.Memory.MaxPermitBytes);
+        long partBytes = RequestMemory.BytesForParts(
+            Math.Min(transaction.Parts, RequestMemory.AdmittedParts),
+            request.Memory.MaxPermitBytes - (context.Request.ContentLength ?? 0)
+        );
         if (transaction.Parts > FreeParts && !await new RequestMemory(context).HoldAsync(partBytes))
         {
             return RequestMemory.NoMemory;
