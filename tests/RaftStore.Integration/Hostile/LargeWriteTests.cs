@@ -88,7 +88,11 @@ public sealed class LargeWriteTests(ITestOutputHelper output)
                 await Record.ExceptionAsync(async () =>
                 {
                     JsonElement status = await root.JsonAsync(HttpMethod.Get, "/v1/status");
-                    await root.JsonAsync(HttpMethod.Post, "/v1/compact", new { revision = status.GetProperty("revision").GetInt64() });
+                    await root.JsonAsync(
+                        HttpMethod.Post,
+                        "/v1/compact",
+                        new { revision = status.GetProperty("revision").GetInt64() }
+                    );
                 });
                 await Eventually.PassAsync(TimeSpan.FromMilliseconds(500));
             }
