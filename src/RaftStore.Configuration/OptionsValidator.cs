@@ -4,7 +4,9 @@ using Microsoft.Extensions.Options;
 
 namespace RaftStore.Configuration;
 
-/// <summary>Tries values that are not published yet against every options class that is bound to a configuration.</summary>
+/// <summary>
+/// Tries values that are not published yet against every options class that is bound to a configuration.
+/// </summary>
 internal sealed class OptionsValidator(IServiceCollection registered, IServiceProvider services)
 {
     private const int MaxNamedSettings = 5;
@@ -26,11 +28,16 @@ internal sealed class OptionsValidator(IServiceCollection registered, IServicePr
     }
 
     public static void AddTo(IServiceCollection services) =>
-        services.AddTransient(typeof(Trial<>)).AddSingleton(typeof(IOptionsMonitorCache<>), typeof(TrialCache<>)).AddSingleton(provider => new OptionsValidator(services, provider));
+        services
+            .AddTransient(typeof(Trial<>))
+            .AddSingleton(typeof(IOptionsMonitorCache<>), typeof(TrialCache<>))
+            .AddSingleton(provider => new OptionsValidator(services, provider));
 
     /// <summary>Binds and validates each class. Only this thread sees the candidate, and nothing is cached.</summary>
     /// <param name="provider">The provider whose values the candidate would replace.</param>
-    /// <param name="valid">The values that the candidate is compared with, to name the settings that have changed.</param>
+    /// <param name="valid">
+    /// The values that the candidate is compared with, to name the settings that have changed.
+    /// </param>
     /// <returns>What is wrong, without any value; null if nothing is.</returns>
     public string? FindFault(object provider, Dictionary<string, string?> candidate, Dictionary<string, string?> valid)
     {
@@ -106,10 +113,14 @@ internal sealed class OptionsValidator(IServiceCollection registered, IServicePr
     }
 
     /// <summary>Lets one class's validation see the candidate values of another, through its monitor.</summary>
-    private sealed class TrialCache<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicParameterlessConstructor)] T>(IServiceProvider root) : OptionsCache<T>
+    private sealed class TrialCache<
+        [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicParameterlessConstructor)] T
+    >(IServiceProvider root) : OptionsCache<T>
         where T : class
     {
         public override T GetOrAdd(string? name, Func<T> createOptions) =>
-            ConfigurationReadScope.IsInTrial ? root.GetRequiredService<Trial<T>>().Create(name ?? Options.DefaultName) : base.GetOrAdd(name, createOptions);
+            ConfigurationReadScope.IsInTrial
+                ? root.GetRequiredService<Trial<T>>().Create(name ?? Options.DefaultName)
+                : base.GetOrAdd(name, createOptions);
     }
 }

@@ -25,8 +25,8 @@ public sealed class RaftStoreConfigurationOptions
     /// health check <c>raftstore-configuration</c> name it, and the next valid revision applies.
     /// </summary>
     /// <remarks>
-    /// This needs a host, and begins when that is built. If the store's revision fails then, the last good copy replaces
-    /// it. Without a valid copy, building the host fails.
+    /// This needs a host, and begins when that is built. If the store's revision fails then, the last good copy
+    /// replaces it. Without a valid copy, building the host fails.
     /// </remarks>
     public bool ValidateOptions { get; set; }
 

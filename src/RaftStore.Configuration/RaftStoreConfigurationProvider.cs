@@ -395,7 +395,9 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
 
     private async Task ReloadAsync()
     {
-        OptionsValidator? validator = _validator is null ? null : await _validator.Task.ConfigureAwait(false);
+        OptionsValidator? validator = _validator is null
+            ? null
+            : await _validator.Task.WaitAsync(_disposed.Token).ConfigureAwait(false);
         await foreach (
             (StoreView view, ClusterPosition cluster) in _unapplied.Reader.ReadAllAsync().ConfigureAwait(false)
         )

@@ -77,7 +77,11 @@ public sealed class ConfigurationValidationTests(SingleNode node) : IDisposable
     {
         await node.Client.Txn().Put(_prefix + "Limits/Max", "10").Put(_prefix + "Size", "5").CommitAsync();
         using IHost host = await StartAsync(builder =>
-            builder.Services.AddOptions<Pool>().Bind(builder.Configuration).Validate<IOptionsMonitor<Limits>>((pool, limits) => pool.Size <= limits.CurrentValue.Max).ValidateOnStart()
+            builder
+                .Services.AddOptions<Pool>()
+                .Bind(builder.Configuration)
+                .Validate<IOptionsMonitor<Limits>>((pool, limits) => pool.Size <= limits.CurrentValue.Max)
+                .ValidateOnStart()
         );
 
         await node.Client.PutAsync(_prefix + "Limits/Max", "2");
@@ -85,7 +89,9 @@ public sealed class ConfigurationValidationTests(SingleNode node) : IDisposable
         Assert.Equal(10, MaxOf(host));
         await node.Client.Txn().Put(_prefix + "Limits/Max", "100").Put(_prefix + "Size", "50").CommitAsync();
 
-        await UntilAsync("both apply", () => Record.Exception(() => Assert.Equal(50, host.Get<IOptionsMonitor<Pool>>().CurrentValue.Size)) is null);
+        await UntilAsync("both apply", () =>
+            Record.Exception(() => Assert.Equal(50, host.Get<IOptionsMonitor<Pool>>().CurrentValue.Size)) is null
+        );
     }
 
     [Fact]
