@@ -24,7 +24,9 @@ public sealed record ProblemResponse(
     string? Owner = null
 )
 {
-    /// <summary>For <c>result-forgotten</c>: the store's revision after the write, unless a comparison failed.</summary>
+    /// <summary>
+    /// For <c>result-forgotten</c>: the store's revision after the write, unless a comparison failed.
+    /// </summary>
     public long? Revision { get; init; }
 }
 

@@ -47,6 +47,7 @@ public sealed class NativeAotTests
         "OpenTelemetry.Api",
         "OpenTelemetry.Api.ProviderBuilderExtensions",
         "Superpower",
+        "YamlDotNet",
         "protobuf-net.Core",
     ];
 

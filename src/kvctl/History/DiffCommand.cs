@@ -66,37 +66,12 @@ internal static class DiffCommand
             }
             else
             {
-                await PrintTextAsync(session.Io, differences, withValues: !options.KeysOnly);
+                await DiffPrinter.PrintAsync(session.Io, differences, withValues: !options.KeysOnly);
             }
 
             return ExitCode.Ok;
         });
         return command;
-    }
-
-    /// <summary>Prints a unified diff, or one line for each key.</summary>
-    public static async Task PrintTextAsync(
-        CommandIo io,
-        IAsyncEnumerable<EntryDifference> differences,
-        bool withValues
-    )
-    {
-        await foreach (EntryDifference difference in differences)
-        {
-            if (withValues)
-            {
-                DiffPrinter.Print(
-                    io,
-                    difference.Key.Span,
-                    difference.Before?.Value.ToArray(),
-                    difference.After?.Value.ToArray()
-                );
-            }
-            else
-            {
-                io.Write($"{KindOf(difference)}\t{TerminalEscaper.Line(difference.Key.Span)}\n");
-            }
-        }
     }
 
     /// <summary>
@@ -117,16 +92,6 @@ internal static class DiffCommand
         }
 
         json.End();
-    }
-
-    private static string KindOf(EntryDifference difference)
-    {
-        if (difference.Before is null)
-        {
-            return "created";
-        }
-
-        return difference.After is null ? "deleted" : "changed";
     }
 
     private static async Task SummarizeAsync(

@@ -260,7 +260,7 @@ internal sealed class RevertCommand
         long omitted
     )
     {
-        await DiffCommand.PrintTextAsync(io, changes, withValues: true);
+        await DiffPrinter.PrintAsync(io, changes, withValues: true);
         RevertResult preview = revert.Preview;
         string text = omitted > 0 ? $"and {omitted} more; --dry-run shows all\n" : "";
         text +=

@@ -78,7 +78,9 @@ internal static class GetCommand
         return command;
     }
 
-    /// <summary>Waits until a key exists, or the time is over. The caller's read then tells absence from an outage.</summary>
+    /// <summary>
+    /// Waits until a key exists, or the time is over. The caller's read then tells absence from an outage.
+    /// </summary>
     /// <returns>The revision that created the key, which may be gone again; null to read the newest.</returns>
     private static async Task<long?> WaitAsync(
         Session session,

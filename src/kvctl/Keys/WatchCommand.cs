@@ -51,7 +51,8 @@ internal static class WatchCommand
             string[] words = session.Parsed.GetValue(program)!;
             if (common is not null && afterDashes.Length > words.Length)
             {
-                (name, words) = (null, afterDashes);
+                name = null;
+                words = afterDashes;
             }
 
             if (

@@ -15,7 +15,9 @@ internal static class WatchHandler
 {
     private const string RevisionVariable = "KVCTL_REVISION";
 
-    /// <returns>The exit code if the command cannot be run. Otherwise only cancellation or an error ends this.</returns>
+    /// <returns>
+    /// The exit code if the command cannot be run. Otherwise only cancellation or an error ends this.
+    /// </returns>
     public static async Task<int> RunAsync(
         Session session,
         ProcessStartInfo start,

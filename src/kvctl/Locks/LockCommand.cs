@@ -111,8 +111,8 @@ internal static class LockCommand
     }
 
     /// <summary>
-    /// Checks the command line of <c>kvctl lock</c> and <c>exec</c>. Without a <c>--</c> before COMMAND, the parser would
-    /// take some of its arguments for kvctl's own.
+    /// Checks the command line of <c>kvctl lock</c> and <c>exec</c>. Without a <c>--</c> before COMMAND, the parser
+    /// would take some of its arguments for kvctl's own.
     /// </summary>
     /// <returns>The error, or null. It is also null for any other command.</returns>
     public static string? FindAmbiguity(ParseResult parsed)
@@ -128,7 +128,8 @@ internal static class LockCommand
         // If more words were typed from COMMAND on than COMMAND received, the parser has taken some of them.
         int typedWords = parsed.Tokens.SkipWhile(token => !ReferenceEquals(token, first)).Count();
         return typedWords > words.Count
-            ? $"some arguments after '{first.Value}' could be kvctl's own; write kvctl {(parsed.CommandResult.Command.Name == "lock" ? "lock NAME" : "exec")} [options] -- COMMAND"
+            ? $"some arguments after '{first.Value}' could be kvctl's own; "
+                + $"write kvctl {(parsed.CommandResult.Command.Name == "lock" ? "lock NAME" : "exec")} [options] -- COMMAND"
             : null;
     }
 

@@ -50,7 +50,9 @@ internal static class ConsulFormat
             var item = JsonElement.ParseValue(ref reader);
             if (item.TryGetProperty("modRevision", out _) || item.TryGetProperty("mod_revision", out _))
             {
-                throw new InvalidDataException("is an item of kvctl list or of etcd, not of Consul; import the whole listing to see how to convert it");
+                throw new InvalidDataException(
+                    "is an item of kvctl list or of etcd, not of Consul; import the whole listing to see how to convert it"
+                );
             }
 
             JsonElement value = item.GetProperty("value");

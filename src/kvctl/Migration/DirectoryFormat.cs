@@ -44,7 +44,11 @@ internal sealed class DirectoryFormat(string root, SettingList settings, Action<
     private static byte[] ValueOf(byte[] file)
     {
         ReadOnlySpan<byte> line = SourceText.ToUtf8(file).Span;
-        line = line is [.. var start, (byte)'\n'] ? start.TrimEnd((byte)'\r') : line;
+        if (line is [.. var start, (byte)'\n'])
+        {
+            line = start.TrimEnd((byte)'\r');
+        }
+
         return DiffPrinter.IsText(line) && !line.Contains((byte)'\n') && line.IndexOf("\uFFFD"u8) < 0
             ? line.ToArray()
             : file;

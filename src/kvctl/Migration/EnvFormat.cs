@@ -33,12 +33,19 @@ internal static partial class EnvFormat
         try
         {
             string masked = Misread().Replace(lines, found => Hidden.GetValueOrDefault(found.Value, found.Value));
-            foreach (KeyValuePair<string, string> variable in Env.LoadContents(masked, LoadOptions.NoEnvVars()).Reverse().DistinctBy(pair => pair.Key).Reverse())
+            foreach (
+                KeyValuePair<string, string> variable in Env.LoadContents(masked, LoadOptions.NoEnvVars())
+                    .Reverse()
+                    .DistinctBy(pair => pair.Key)
+                    .Reverse()
+            )
             {
                 name = variable.Key;
                 settings.Add(
                     name.Split(Separator).Aggregate("", SettingList.KeyOf),
-                    Encoding.UTF8.GetBytes(Hidden.Aggregate(variable.Value, (value, pair) => value.Replace(pair.Value, pair.Key)))
+                    Encoding.UTF8.GetBytes(
+                        Hidden.Aggregate(variable.Value, (value, pair) => value.Replace(pair.Value, pair.Key))
+                    )
                 );
             }
         }
@@ -68,15 +75,11 @@ internal static partial class EnvFormat
         )
         {
             string name = SettingKey.ToPath(Encoding.UTF8.GetString(key.Span[prefixBytes..])).Replace(":", Separator);
-            string? fault =
-                !DiffPrinter.IsText(key.Span) || !DiffPrinter.IsText(value.Span) ? "it or its value is not text"
-                : name.Length == 0 || name.Contains('=') ? "its name is empty or has an '='"
-                : variables.TryAdd(name, value.ToString()) ? null
-                : "another key has the same name";
-            if (fault is not null)
+            bool isText = DiffPrinter.IsText(key.Span) && DiffPrinter.IsText(value.Span);
+            if (!isText || name.Length == 0 || name.Contains('=') || !variables.TryAdd(name, value.ToString()))
             {
                 throw new UsageException(
-                    $"the key '{TerminalEscaper.Line(key.Span)}' cannot be a variable, because {fault}"
+                    $"the key '{TerminalEscaper.Line(key.Span)}' cannot be a variable. That needs text as its value, and a name of its own without '='"
                 );
             }
         }
@@ -99,11 +102,8 @@ internal static partial class EnvFormat
             );
         }
 
-        string quoted =
-            Word().IsMatch(value) ? value
-            : value.Contains('\'') ? $"\"{SpecialInQuotes().Replace(value, @"\$0")}\""
-            : $"'{value}'";
-        return $"{name}={quoted}\n";
+        string quoted = value.Contains('\'') ? $"\"{SpecialInQuotes().Replace(value, @"\$0")}\"" : $"'{value}'";
+        return $"{name}={(Word().IsMatch(value) ? value : quoted)}\n";
     }
 
     /// <summary>A doubled backslash is matched only so that its second half is not.</summary>

@@ -2,13 +2,14 @@ using System.ComponentModel;
 using System.Diagnostics;
 using RaftStore.Client;
 using RaftStore.Kvctl.Locks;
-using RaftStore.Kvctl.Migration;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 
-namespace RaftStore.Kvctl.Keys;
+namespace RaftStore.Kvctl.Migration;
 
-/// <summary><c>kvctl exec --prefix P -- COMMAND</c>: starts a program with a prefix's settings as its variables.</summary>
+/// <summary>
+/// <c>kvctl exec --prefix P -- COMMAND</c>: starts a program with a prefix's settings as its variables.
+/// </summary>
 internal static class ExecCommand
 {
     public static Command Create()
@@ -54,7 +55,7 @@ internal static class ExecCommand
                 if (isProtected && !session.Parsed.GetValue(allow)!.Contains(name))
                 {
                     throw new UsageException(
-                        $"the variable {TerminalEscaper.Line(name)} is set already, or controls the loader. To set it from the store, add --allow {ShellSyntax.Word(name)}"
+                        $"the variable {TerminalEscaper.Line(name)} is set already, or controls the loader. To set it, add --allow {ShellSyntax.Word(name)}"
                     );
                 }
 

@@ -12,7 +12,9 @@ namespace RaftStore.Kvctl.Migration;
 /// </summary>
 internal static class ExportCommand
 {
-    /// <summary>A longer value is written as base64, because its escapes could make a line too long to import.</summary>
+    /// <summary>
+    /// A longer value is written as base64, because its escapes could make a line too long to import.
+    /// </summary>
     private const int MaxTextBytes = 3 << 20;
 
     public static Command Create()
@@ -22,7 +24,8 @@ internal static class ExportCommand
             DefaultValueFactory = _ => "",
         };
         Option<string> format = FileFormat.CreateOption(
-            "ndjson: a JSON object per line, for any keys. That is the default. json or yaml: a nested document such as appsettings.json. env: NAME=VALUE lines. These three leave out the prefix.",
+            "ndjson: a JSON object per line, for any keys. That is the default. "
+                + "json or yaml: a nested document such as appsettings.json. env: NAME=VALUE lines. These three leave out the prefix.",
             FileFormat.Ndjson,
             FileFormat.Json,
             FileFormat.Yaml,

@@ -24,7 +24,8 @@ internal static class ImportCommand
             Arity = ArgumentArity.OneOrMore,
         };
         Option<string> format = FileFormat.CreateOption(
-            "json or yaml: a nested document such as appsettings.json. env: NAME=VALUE lines. dir: a file for each key. consul: the output of consul kv export. "
+            "json or yaml: a nested document such as appsettings.json. env: NAME=VALUE lines. dir: a file for each key. "
+                + "consul: the output of consul kv export. "
                 + "ndjson: the output of kvctl export. Default: by the name's ending, or else ndjson.",
             FileFormat.Ndjson,
             FileFormat.Json,
@@ -161,11 +162,19 @@ internal static class ImportCommand
     private static (KeyRange Range, ByteSequence Folder) FindBounds(IEnumerable<ImportChange> puts)
     {
         // Without keys, any one key will do.
-        (ByteSequence low, ByteSequence high) = (puts.FirstOrDefault()?.Key ?? "-", default);
-        foreach (ByteSequence key in puts.Select(put => put.Key).Append(low))
+        ByteSequence low = puts.FirstOrDefault()?.Key ?? "-";
+        ByteSequence high = low;
+        foreach ((ByteSequence key, _) in puts)
         {
-            low = key < low ? key : low;
-            high = key > high ? key : high;
+            if (key < low)
+            {
+                low = key;
+            }
+
+            if (key > high)
+            {
+                high = key;
+            }
         }
 
         ReadOnlySpan<byte> common = low.Span[..low.Span.CommonPrefixLength(high.Span)];

@@ -79,7 +79,9 @@ internal sealed class ImportFile(Session session, string path, string format) : 
         Puts = puts.Select(put => put with { Key = (byte[])[.. folder, .. put.Key.Span] });
         if (!FileFormat.HasSettings(format) && keyOutsideFolder.Span.Contains((byte)'/'))
         {
-            session.Note($"--prefix goes in front of whole keys such as '{TerminalEscaper.Line(keyOutsideFolder.Span)}'. To replace a prefix, use kvctl copy");
+            session.Note(
+                $"--prefix goes in front of whole keys such as '{TerminalEscaper.Line(keyOutsideFolder.Span)}'. To replace a prefix, use kvctl copy"
+            );
         }
     }
 

@@ -8,7 +8,9 @@ namespace RaftStore.Kvctl.Migration;
 /// <param name="Unchanged">
 /// How many keys already have the file's value; null if the file was not compared with the store.
 /// </param>
-/// <param name="MustBeUnchanged">True to write a key only if it still is as in <see cref="ImportChange.Before"/>.</param>
+/// <param name="MustBeUnchanged">
+/// True to write a key only if it still is as in <see cref="ImportChange.Before"/>.
+/// </param>
 internal sealed record ImportPlan(
     IEnumerable<ImportChange> Changes,
     long Puts,

@@ -4,7 +4,9 @@ using RaftStore.Kvctl.Keys;
 namespace RaftStore.Kvctl.Migration;
 
 /// <param name="Unchanged">Null if the file was not compared with the store.</param>
-/// <param name="Revision">The revision that a dry run saw, or else the last one that was written; null for none.</param>
+/// <param name="Revision">
+/// The revision that a dry run saw, or else the last one that was written; null for none.
+/// </param>
 internal sealed record ImportOutput(long Imported, long Deleted, long? Unchanged, bool Atomic, long? Revision)
 {
     /// <summary>Only for a dry run.</summary>

@@ -9,7 +9,8 @@ internal static class NdjsonFormat
 {
     /// <summary>The end of the error for the output of <c>etcdctl get -w json</c>.</summary>
     public const string EtcdDump =
-        "is a dump of etcd. Unless it was made with --keys-only, this converts its permanent keys: jq -c '.kvs[] | select(.lease == null) | {key, value: (.value // \"\"), encoding: \"base64\"}' FILE > keys.ndjson";
+        "is a dump of etcd. Unless it was made with --keys-only, this converts its permanent keys: "
+        + "jq -c '.kvs[] | select(.lease == null) | {key, value: (.value // \"\"), encoding: \"base64\"}' FILE > keys.ndjson";
 
     /// <summary>The end of the error for the output of <c>kvctl list -o json</c>.</summary>
     public const string ListDump =
@@ -127,7 +128,11 @@ internal static class NdjsonFormat
 
         public long Line { get; private set; } = 1;
 
-        public void BeginNextLine() => (Line, _bytes) = (Line + 1, 0);
+        public void BeginNextLine()
+        {
+            Line++;
+            _bytes = 0;
+        }
 
         public override int Read(Span<byte> buffer)
         {

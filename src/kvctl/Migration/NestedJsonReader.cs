@@ -47,7 +47,9 @@ internal static class NestedJsonReader
         return count > 0;
     }
 
-    /// <summary>As in .NET 10, an empty array is an empty string, a number keeps its digits, and true is "True".</summary>
+    /// <summary>
+    /// As in .NET 10, an empty array is an empty string, a number keeps its digits, and true is "True".
+    /// </summary>
     private static byte[]? ValueOf(ref Utf8JsonReader reader)
     {
         byte[] raw = reader.ValueSpan.ToArray();

@@ -1,5 +1,4 @@
 using RaftStore.Client;
-using RaftStore.Kvctl.History;
 using RaftStore.Kvctl.Keys;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
@@ -63,12 +62,18 @@ internal sealed class Release(
             if (IsDryRun)
             {
                 await PreviewAsync(plan, found.Revision);
-                return options.ExitCode.GetValue(session) && found.Changes.Count > 0 ? ExitCode.ConditionFailed : ExitCode.Ok;
+                return options.ExitCode.GetValue(session) && found.Changes.Count > 0
+                    ? ExitCode.ConditionFailed
+                    : ExitCode.Ok;
             }
 
             if (required is not null || (plan.IsAtomic && knowsGuard))
             {
-                plan = (isRepeated && required is null ? GuardEachKey(found) : null) ?? plan with { Guard = (desired.Range, required ?? found.Revision) };
+                plan = (isRepeated && required is null ? GuardEachKey(found) : null)
+                    ?? plan with
+                    {
+                        Guard = (desired.Range, required ?? found.Revision),
+                    };
             }
 
             try
@@ -102,12 +107,14 @@ internal sealed class Release(
             session.Note($"this {Verb} is not atomic, so readers will see it in parts: {ImportPlan.Limits}");
         }
 
-        (bool isComplete, long? revision) = (false, null);
+        bool isComplete;
+        long? revision;
         try
         {
             (isComplete, revision) = await BatchWriter.WriteAsync(session, plan, prefix, cancellationToken);
         }
-        catch (RaftStoreException refused) when (refused.Status == 400 && plan is { IsAtomic: true, Guard: null, Kept: [] } && AllowsBatches)
+        catch (RaftStoreException refused)
+            when (refused.Status == 400 && plan is { IsAtomic: true, Guard: null, Kept: [] } && AllowsBatches)
         {
             // Until its upgrade is finalized, a cluster takes only small transactions.
             return await WriteAsync(plan with { IsAtomic = false });
@@ -118,18 +125,30 @@ internal sealed class Release(
             return ExitCode.ConditionFailed;
         }
 
+        string suffix = plan.Unchanged is null || revision is null ? "" : $", revision {revision}";
         session.Print(
             new(plan.Puts, plan.Deletes, plan.Unchanged, plan.IsAtomic, revision),
             MigrationJson.Default.ImportOutput,
-            $"{(Verb == "copy" ? "copied" : "imported")} {Summarize(plan, "deleted")}{(plan.Unchanged is null || revision is null ? "" : $", revision {revision}")}\n"
+            $"{(Verb == "copy" ? "copied" : "imported")} {Summarize(plan, "deleted")}{suffix}\n"
         );
         return ExitCode.Ok;
     }
 
-    /// <summary>A plan that requires only the release's own keys to be as they were; null if that is too large.</summary>
+    /// <summary>
+    /// A plan that requires only the release's own keys to be as they were; null if that is too large.
+    /// </summary>
     private static ImportPlan? GuardEachKey(Comparison found) =>
-        ImportPlan.Of(found.Changes.Concat(found.Unchanged.Select(kept => new ImportChange(kept.Key, []))), null, mustBeUnchanged: true).IsAtomic
-            ? ImportPlan.Of(found.Changes, found.Unchanged.Count, mustBeUnchanged: true) with { Kept = found.Unchanged }
+        ImportPlan
+            .Of(
+                found.Changes.Concat(found.Unchanged.Select(kept => new ImportChange(kept.Key, []))),
+                null,
+                mustBeUnchanged: true
+            )
+            .IsAtomic
+            ? ImportPlan.Of(found.Changes, found.Unchanged.Count, mustBeUnchanged: true) with
+            {
+                Kept = found.Unchanged,
+            }
             : null;
 
     private static List<(ByteSequence, long?)> SummaryOf(ImportPlan plan) =>
@@ -212,27 +231,29 @@ internal sealed class Release(
     {
         await BatchWriter.CheckSizesAsync(session, plan, cancellationToken);
         bool withValues = !options.KeysOnly.GetValue(session);
-try {
-        if (session.IsJson)
+        try
         {
-            ImportOutput output = new(plan.Puts, plan.Deletes, plan.Unchanged, plan.IsAtomic, revision)
+            if (session.IsJson)
             {
-                Changes = plan.Differences.Select(change => new ImportChangeOutput(
-                    PairOf(change.Before),
-                    PairOf(change.After)
-                )),
-            };
-            session.Print(Json.Line(output, MigrationJson.Default.ImportOutput));
+                ImportOutput output = new(plan.Puts, plan.Deletes, plan.Unchanged, plan.IsAtomic, revision)
+                {
+                    Changes = plan.Differences.Select(change => new ImportChangeOutput(
+                        PairOf(change.Before),
+                        PairOf(change.After)
+                    )),
+                };
+                session.Print(Json.Line(output, MigrationJson.Default.ImportOutput));
+            }
+            else
+            {
+                await DiffPrinter.PrintAsync(session.Io, plan.Differences.ToAsyncEnumerable(), withValues);
+                session.Note($"dry run at revision {revision}: would {Verb} {Summarize(plan, "delete")}");
+            }
         }
-        else
+        catch (OutputException e) when (e.IsBrokenPipe)
         {
-            await DiffCommand.PrintTextAsync(session.Io, plan.Differences.ToAsyncEnumerable(), withValues);
-            session.Note($"dry run at revision {revision}: would {Verb} {Summarize(plan, "delete")}");
+            // A reader that cuts a long diff must not turn the exit code for drift into success.
         }
-} catch (OutputException e) when (e.IsBrokenPipe)
-{
-// A reader that cuts a long diff must not turn the exit code for drift into success.
-}
 
         PairOutput? PairOf(StoreEntry? entry) => entry is null ? null : PairOutput.Of(entry, withValues);
     }

@@ -14,7 +14,9 @@ internal sealed class SettingList
     /// <summary>The deepest nesting that .NET's configuration reads.</summary>
     public const int MaxDepth = 64;
 
-    /// <summary>A short file can repeat a long name or an alias endlessly, so the result has limits of its own.</summary>
+    /// <summary>
+    /// A short file can repeat a long name or an alias endlessly, so the result has limits of its own.
+    /// </summary>
     public const int MaxCount = 250_000;
 
     /// <inheritdoc cref="MaxCount"/>
@@ -86,15 +88,19 @@ internal sealed class SettingList
     /// </summary>
     public void RefuseDump()
     {
-        string? fault =
-            Has("header/revision") && Has("header/cluster_id") ? NdjsonFormat.EtcdDump
-            : Has("revision") && Has("count") && (Has("items") || Has("items/0/key")) ? NdjsonFormat.ListDump
-            : Has("key") && Has("value") && (Has("encoding") || Has("modRevision"))
-                ? "is a line of kvctl export; use --format ndjson"
-            : null;
-        if (fault is not null)
+        if (Has("header/revision") && Has("header/cluster_id"))
         {
-            throw new InvalidDataException(fault);
+            throw new InvalidDataException(NdjsonFormat.EtcdDump);
+        }
+
+        if (Has("revision") && Has("count") && (Has("items") || Has("items/0/key")))
+        {
+            throw new InvalidDataException(NdjsonFormat.ListDump);
+        }
+
+        if (Has("key") && Has("value") && (Has("encoding") || Has("modRevision")))
+        {
+            throw new InvalidDataException("is a line of kvctl export; use --format ndjson");
         }
 
         bool Has(ByteSequence key) => _keys.TryGetValue(key, out ByteSequence found) && found == key;

@@ -43,10 +43,11 @@ internal sealed class SourceText
     {
         using StreamReader reader = new(new MemoryStream(bytes));
         reader.Peek();
-        bytes =
-            reader.CurrentEncoding is UTF8Encoding
-                ? bytes
-                : Encoding.Convert(reader.CurrentEncoding, Encoding.UTF8, bytes);
+        if (reader.CurrentEncoding is not UTF8Encoding)
+        {
+            bytes = Encoding.Convert(reader.CurrentEncoding, Encoding.UTF8, bytes);
+        }
+
         return bytes.AsMemory(bytes.StartsWith(Encoding.UTF8.Preamble) ? Encoding.UTF8.Preamble.Length : 0);
     }
 
@@ -61,7 +62,9 @@ internal sealed class SourceText
     /// Passes a reader at the first token to a function. Like .NET's configuration, it accepts comments and trailing
     /// commas.
     /// </summary>
-    /// <param name="read">Reads the root. It reports a fault at its token with an <see cref="InvalidDataException"/>.</param>
+    /// <param name="read">
+    /// Reads the root. It reports a fault at its token with an <see cref="InvalidDataException"/>.
+    /// </param>
     public void ReadJson(JsonReading read)
     {
         Utf8JsonReader reader = new(

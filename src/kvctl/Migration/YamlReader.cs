@@ -49,12 +49,16 @@ internal sealed class YamlReader(SourceText text, SettingList settings)
 
             settings.RefuseDump();
         }
-        catch (Exception e) when (e is YamlException or InvalidDataException or InvalidOperationException or ArgumentException)
+        catch (Exception e)
+            when (e is YamlException or InvalidDataException or InvalidOperationException or ArgumentException)
         {
-            (Mark at, Mark end) = e is YamlException yaml ? (yaml.Start, yaml.End) : (_position, _position);
+            Mark at = (e as YamlException)?.Start ?? _position;
+            Mark end = (e as YamlException)?.End ?? at;
             throw text.Error(
                 end.Line > at.Line ? $"line {at.Line} to line {end.Line}" : $"line {at.Line}, column {at.Column}",
-                e is InvalidDataException ? e.Message : $"is not valid YAML: {(e is YamlException ? e.Message : "a bracket that follows is not closed, or an escape is wrong")}"
+                e is InvalidDataException
+                    ? e.Message
+                    : $"is not valid YAML: {(e is YamlException ? e.Message : "a bracket that follows is not closed, or an escape is wrong")}"
             );
         }
     }

@@ -1,5 +1,6 @@
 using System.Text.Unicode;
 using DiffPlex.Renderer;
+using RaftStore.Client;
 
 namespace RaftStore.Kvctl.Terminal;
 
@@ -29,6 +30,32 @@ internal static class DiffPrinter
         io.Write(
             $"--- {(before is null ? Absent : name)}\n+++ {(after is null ? Absent : name)}\n{Body(before, after)}"
         );
+    }
+
+    /// <summary>Prints a unified diff, or one line for each key.</summary>
+    public static async Task PrintAsync(CommandIo io, IAsyncEnumerable<EntryDifference> differences, bool withValues)
+    {
+        await foreach (EntryDifference difference in differences)
+        {
+            if (withValues)
+            {
+                Print(io, difference.Key.Span, difference.Before?.Value.ToArray(), difference.After?.Value.ToArray());
+            }
+            else
+            {
+                io.Write($"{KindOf(difference)}\t{TerminalEscaper.Line(difference.Key.Span)}\n");
+            }
+        }
+    }
+
+    private static string KindOf(EntryDifference difference)
+    {
+        if (difference.Before is null)
+        {
+            return "created";
+        }
+
+        return difference.After is null ? "deleted" : "changed";
     }
 
     private static string Body(byte[]? before, byte[]? after)

@@ -1,10 +1,12 @@
 using System.Net.Http.Headers;
 using System.Net.Http.Json;
+using System.Text;
 using System.Text.Json.Nodes;
 using RaftStore.Backup;
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Store;
+using RaftStore.Kvctl.Tests.Fakes;
 using RaftStore.Node.Recovery;
 using RaftStore.Raft;
 using RaftStore.Raft.Log;
@@ -103,13 +105,19 @@ public sealed class GoldenDataTests : IDisposable
     public async Task Import_BeforeTheUpgradeIsFinalized_UsesOnlyWhatVersion19Has(int settings, string option, int code)
     {
         string golden = Unpack(19);
-        using IRunningProgram process = Start(Path.Combine(golden, "data"), "--data-key-file", Path.Combine(golden, "key"));
+        using IRunningProgram process = Start(
+            Path.Combine(golden, "data"),
+            "--data-key-file",
+            Path.Combine(golden, "key")
+        );
         await _cluster.HoldsAsync("it is ready", Node.Http.IsReadyAsync);
-        string import = $"import - --format env --prefix new/ --user root:secret --timeout 2m --endpoints {Node.ClientAddress} {option}";
+        string import =
+            $"import - --format env --prefix new/ --user root --timeout 2m --endpoints {Node.ClientAddress} {option}";
 
-        Kvctl.Tests.Fakes.Shell.Ran ran = await Kvctl.Tests.Fakes.Shell.RunAsync(
+        Shell.Ran ran = await Shell.RunAsync(
             import.TrimEnd().Split(' '),
-            System.Text.Encoding.UTF8.GetBytes(string.Concat(Enumerable.Range(0, settings).Select(i => $"S{i}=1\n")))
+            Encoding.UTF8.GetBytes(string.Concat(Enumerable.Range(0, settings).Select(i => $"S{i}=1\n"))),
+            environment: name => name == "KVCTL_PASSWORD" ? "secret" : null
         );
 
         Assert.Equal((code, code != 0), (ran.Code, ran.Error.Contains("kvctl upgrade finalize")));

@@ -53,7 +53,8 @@ public sealed class LargeReleaseTests
                 all.IfRevision(key, created.Header!.Revision).Put(key, new byte[100])
             )
             .CommitAsync();
-        TxnResult leased = await keys.Aggregate(client.Txn(), (all, key) => all.Put(key, "1", TimeSpan.FromHours(1))).CommitAsync();
+        TxnResult leased = await keys.Aggregate(client.Txn(), (all, key) => all.Put(key, "1", TimeSpan.FromHours(1)))
+            .CommitAsync();
         Assert.True(leased.Succeeded);
         request.Success.Add(new RequestOp { RequestRange = new RangeRequest { Key = Bytes("a") } });
 

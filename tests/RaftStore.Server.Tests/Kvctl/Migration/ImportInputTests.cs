@@ -1,5 +1,4 @@
 using System.Text;
-using RaftStore.Kvctl.Migration;
 using RaftStore.Kvctl.Terminal;
 using RaftStore.Kvctl.Tests.Fakes;
 
@@ -78,7 +77,7 @@ public sealed class ImportInputTests
         );
 
         ran.AssertExit(3, "");
-        Assert.Contains("""{"key":"YS9i","target":"lease","op":"=","value":"0"}""", server.Requests[^1].BodyText);
+        Assert.Contains("""{"key":"YS9i","target":"modRevision","op":"=","value":2}""", server.Requests[^1].BodyText);
     }
 
     [Fact]

@@ -8,7 +8,9 @@ using RaftStore.Kvctl.Tests.Fakes;
 
 namespace RaftStore.Kvctl.Tests.Migration;
 
-/// <summary>A team's files, in each format and as people save them, and what an application reads from their keys.</summary>
+/// <summary>
+/// A team's files, in each format and as people save them, and what an application reads from their keys.
+/// </summary>
 public sealed class SettingFormatTests(ImportStore store) : IClassFixture<ImportStore>, IDisposable
 {
     private static readonly string[] Expected = ["Agent=007", "Country=no", "Limits/Max=1.10", "Text=é $HOME #1"];
