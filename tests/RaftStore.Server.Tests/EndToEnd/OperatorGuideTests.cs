@@ -11,7 +11,8 @@ public sealed class OperatorGuideTests
     private static string TlsAndUsers => Read("three-nodes-with-tls", "users-roles-and-tokens");
 
     [Fact]
-    public Task ReleaseConfiguration_EveryExample_PrintsWhatIsShown() => GuideShell.FollowAsync(Read("release-configuration"), StopNodes);
+    public Task ReleaseConfiguration_EveryExample_PrintsWhatIsShown() =>
+        GuideShell.FollowAsync(Read("release-configuration"), StopNodes);
 
     [Fact]
     public Task TlsAndUsers_EveryExample_PrintsWhatIsShown() => FollowAsync(TlsAndUsers);

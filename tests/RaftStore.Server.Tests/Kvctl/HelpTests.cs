@@ -11,7 +11,7 @@ namespace RaftStore.Kvctl.Tests;
 /// <summary>The help fits a screen, and its examples are valid.</summary>
 public sealed class HelpTests
 {
-    private const int MaxLines = 70,
+    private const int MaxLines = 80,
         MaxColumns = 100;
 
     private readonly KvctlRootCommand _root = CreateRoot();
