@@ -68,6 +68,7 @@ internal sealed class RequestMemory : IDisposable
         _connection = ApiRequest.Of(context).Memory;
         _permit = _connection.NewPermit(MemoryUse.Request);
         context.Response.RegisterForDispose(this);
+        context.Features.Set(this);
     }
 
     /// <summary>The error to respond with if the body has stalled; otherwise null.</summary>
@@ -81,6 +82,19 @@ internal sealed class RequestMemory : IDisposable
     /// <param name="objectsPerPart">How many of the counted objects one part may have.</param>
     public static long BytesForParts(long objects, long roomBytes, int objectsPerPart = 1) =>
         objects <= AdmittedParts * objectsPerPart ? Math.Clamp(roomBytes, 0, objects * PartBytes) : objects * PartBytes;
+
+    /// <summary>
+    /// Adds the memory of a transaction's parts to that of its body. A second permit would have to leave room for the
+    /// connection's other requests, which the smallest node does not have.
+    /// </summary>
+    public static ValueTask<bool> HoldPartsAsync(HttpContext context, int parts)
+    {
+        RequestMemory memory = context.Features.Get<RequestMemory>() ?? new(context);
+        long bodyBytes = memory._permit.Bytes;
+        return memory.HoldAsync(
+            bodyBytes + BytesForParts(Math.Min(parts, AdmittedParts), memory._connection.MaxPermitBytes - bodyBytes)
+        );
+    }
 
     /// <summary>Raises the request's memory to the given size, if there is room now.</summary>
     public bool TryHold(long bytes) => _permit.TryGrowTo(bytes, mayEvict: true);

@@ -59,11 +59,7 @@ internal sealed class TransactionEndpoint(KvService store, CommonHeaders common)
             return refusedBefore;
         }
 
-        long partBytes = RequestMemory.BytesForParts(
-            Math.Min(transaction.Parts, RequestMemory.AdmittedParts),
-            request.Memory.MaxPermitBytes - (context.Request.ContentLength ?? 0)
-        );
-        if (transaction.Parts > FreeParts && !await new RequestMemory(context).HoldAsync(partBytes))
+        if (transaction.Parts > FreeParts && !await RequestMemory.HoldPartsAsync(context, transaction.Parts))
         {
             return RequestMemory.NoMemory;
         }
