@@ -156,6 +156,14 @@ round() {
   call ada POST '/v1/revert#[1-2]' '{"undo":'"$revision"'}'
   call ada POST "/v1/revert?key=ada/undo/$1/old" '{"to":"'"$revision"'"}'
 
+  # A retention that runs out of space, with messages, a revision that it has only in part, and an erased value.
+  call root PUT /v1/retentions '{"prefix":"kept/'"$1"'/","ageMs":3153600000000,"maxBytes":4096}'
+  for _ in {1..30}; do call root PUT "/v1/kv/kept/$1/setting" value "RaftStore-Message: why%20$1"; done
+  call root POST /v1/txn '{"encoding":"utf8","success":[{"put":{"key":"kept/'"$1"'/secret","value":"'"$(printf '%01000d' 7)"'"}},{"delete":{"key":"txn/a"}}]}'
+  revision=$(call root PUT "/v1/kv/kept/$1/secret" new | field revision)
+  while [[ $1 == 2 ]] && (($(call root GET /v1/backups | field archivedRevision) < revision)); do sleep 0.2; done
+  call root POST /v1/compact '{"prefix":"kept/'"$1"'/secret","revision":'"$revision"'}'
+
   call root PATCH /v1/cluster/settings '{"historyAge":"'"$1"'000h"}'
   call root POST /v1/compact '{"revision":'"$(($(call root GET /v1/status | field revision) - 3))"'}'
   while [[ $(call root GET '/v1/kv/{ttl,renewed}/short') == *expires* ]]; do sleep 0.2; done

@@ -13,8 +13,8 @@
 #       measures the simulator itself, on one thread: three nodes, 100 operations
 #       per virtual second
 #
-# The scenarios are cluster, deployment, healing, succession, leases, backups,
-# client and etcd.
+# The scenarios are cluster, deployment, healing, succession, leases, retention,
+# backups, client and etcd.
 # --fault adds a fault to every run; "--fault list" names the possible ones.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"

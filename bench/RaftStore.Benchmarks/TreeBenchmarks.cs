@@ -38,7 +38,7 @@ public class TreeBenchmarks
     public void PutAndReclaim()
     {
         Put();
-        while (_store.HasEventsBefore(_revision - ChangesSince))
+        while (_store.CanReclaim(_revision - ChangesSince, index: 0))
         {
             _store.ReclaimOldestEvent();
         }

@@ -129,6 +129,7 @@ internal sealed class ArchiveRestore(BackupArchive archive, RestorePoint point, 
             }
 
             ApplyOverlappedTables(catalog, plan, store, replay);
+            replay.Finish();
             CheckDoubts(
                 replay,
                 plan[0],

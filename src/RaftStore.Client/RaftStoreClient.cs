@@ -9,8 +9,11 @@ public sealed class RaftStoreClient : IRaftStoreClient
     private readonly RequestRunner _runner;
     private readonly GetBatcher _gets;
     private readonly LeaseKeeper _keeper;
-    private readonly HistoryClient _history;
-    private readonly Lazy<Task> _closing;
+
+    // WithMessage makes a copy with other values for these.
+    private HistoryClient _history;
+    private Lazy<Task> _closing;
+    private string? _message;
 
     /// <summary>
     /// Creates a client from a connection string; see <see cref="RaftStoreClientOptions.Parse"/>. The client does not
@@ -69,13 +72,24 @@ public sealed class RaftStoreClient : IRaftStoreClient
     public ILockClient Locks { get; }
 
     /// <inheritdoc/>
-    public ILeaseClient Leases { get; }
+    public ILeaseClient Leases { get; private set; }
 
     /// <inheritdoc/>
     public IElectionClient Elections { get; }
 
     /// <inheritdoc/>
     public IHistoryClient History => _history;
+
+    /// <inheritdoc cref="RaftStoreClientExtensions.WithMessage"/>
+    public RaftStoreClient WithMessage(string? message)
+    {
+        var copy = (RaftStoreClient)MemberwiseClone();
+        copy._message = message;
+        copy._history = new HistoryClient(_context, _runner, message);
+        copy.Leases = new LeaseClient(_runner, _keeper, _context.Options.Fence, message);
+        copy._closing = new Lazy<Task>(Task.CompletedTask);
+        return copy;
+    }
 
     /// <summary>Asks whether the deletion of a prefix could be undone.</summary>
     internal Task<DeletionResponse> PreviewDeletionAsync(ByteSequence prefix, CancellationToken cancellationToken)
@@ -443,6 +457,7 @@ public sealed class RaftStoreClient : IRaftStoreClient
             Condition = condition.Header,
             IdempotencyKey = HeaderValueValidator.IdempotencyKey(idempotencyKey),
             Fence = fence ?? _context.Options.Fence,
+            Message = _message,
         };
 
     private ApiRequest TxnRequest(ByteSequence json, string? idempotencyKey, Fence? fence) =>

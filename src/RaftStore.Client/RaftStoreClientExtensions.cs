@@ -194,6 +194,21 @@ public static class RaftStoreClientExtensions
             : new ScopedClient(client, new(prefix));
     }
 
+    /// <summary>
+    /// Returns a view of the client whose writes say why they were made. The history shows the message beside the
+    /// author. The view is cheap, shares the client's connections, raises no events, and need not be disposed of.
+    /// </summary>
+    /// <remarks>It covers every write of keys, transactions, reverts and revocations, but not locks.</remarks>
+    /// <param name="client">The client. A fake one is returned as it is.</param>
+    /// <param name="message">At most 256 bytes in UTF-8, such as a commit id; null for none.</param>
+    public static IRaftStoreClient WithMessage(this IRaftStoreClient client, string? message) =>
+        client switch
+        {
+            RaftStoreClient plain => plain.WithMessage(message),
+            ScopedClient scoped => new ScopedClient(scoped.Parent.WithMessage(message), scoped.Scope),
+            _ => client,
+        };
+
     /// <summary>Begins a transaction.</summary>
     public static TxnBuilder Txn(this IRaftStoreClient client) => new(client);
 

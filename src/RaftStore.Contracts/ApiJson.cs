@@ -43,6 +43,8 @@ namespace RaftStore.Contracts;
 [JsonSerializable(typeof(PrefixSizes))]
 [JsonSerializable(typeof(SetQuotaRequest))]
 [JsonSerializable(typeof(PrefixQuotaList))]
+[JsonSerializable(typeof(SetRetentionRequest))]
+[JsonSerializable(typeof(RetentionList))]
 [JsonSerializable(typeof(TrafficReport))]
 [JsonSerializable(typeof(ClusterEventList))]
 [JsonSerializable(typeof(NameResponse))]

@@ -3,8 +3,8 @@ using System.Text.Json.Serialization;
 namespace RaftStore.Contracts;
 
 /// <summary>The response to <c>GET /v1/revision</c>: the revision of a moment.</summary>
-/// <param name="Revision">A revision that has the keys and values of the moment.</param>
-/// <param name="CompactedRevision">The oldest revision that can still be read.</param>
+/// <param name="Revision">A revision at which the range has the keys and values of the moment.</param>
+/// <param name="CompactedRevision">The oldest revision at which the range can still be read.</param>
 /// <param name="NextChangeTime">
 /// The time of the first change after the moment; absent if there is none, or if its time is unknown.
 /// </param>
@@ -14,10 +14,10 @@ public sealed record MomentResponse(long Revision, long CompactedRevision, DateT
 /// The response to <c>GET /v1/changes</c>: one page of the revisions that changed a range, newest first.
 /// </summary>
 /// <param name="Since">
-/// The log lists only later revisions. Without <c>since</c>, this is the compacted revision.
+/// The log lists only later revisions. Without <c>since</c>, this is the range's oldest readable revision.
 /// </param>
 /// <param name="Revisions">
-/// May be empty although another page follows, because a page examines only about 100,000 changes of the whole store.
+/// May be empty although another page follows, if a filter leaves out all the changes that one page examines.
 /// </param>
 /// <param name="Next">The value to pass as <c>until</c> to get the next page; absent on the last page.</param>
 public sealed record ChangeLogResponse(long Since, IReadOnlyList<RevisionChanges> Revisions, long? Next = null);
@@ -46,7 +46,23 @@ public sealed record RevisionChanges(
     DateTimeOffset? Time = null,
     bool TimeInDoubt = false,
     byte[]? CommonPrefix = null
-);
+)
+{
+    /// <summary>The author's message; absent if there is none. Show it as plain text.</summary>
+    public string? Message { get; init; }
+
+    /// <summary>The revision that this one undid, wholly or in part; 0 and absent for none.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public long Undid { get; init; }
+
+    /// <summary>The revision to which this one reverted its keys; 0 and absent for none.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public long RevertedTo { get; init; }
+
+    /// <summary>The revision that undid this one as a whole; 0 and absent for none.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public long UndoneBy { get; init; }
+}
 
 /// <summary>One change of one key, without its value.</summary>
 /// <param name="Type">One of <c>put</c>, <c>delete</c> or <c>expire</c>.</param>
@@ -119,4 +135,8 @@ public sealed record RevertResponse(
     long Deletes,
     long Leased,
     IReadOnlyList<byte[]> LeasedKeys
-);
+)
+{
+    /// <summary>In the preview of an undo without a prefix: the prefix that its keys share, base64 in JSON.</summary>
+    public byte[]? CommonPrefix { get; init; }
+}

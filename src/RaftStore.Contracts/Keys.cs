@@ -100,7 +100,13 @@ public sealed record IncrementResponse(long Revision, long Value);
 
 /// <summary>The body of <c>POST /v1/compact</c>.</summary>
 /// <param name="Revision">The oldest revision to keep readable.</param>
-public sealed record CompactRequest(long Revision);
+public sealed record CompactRequest(long Revision)
+{
+    /// <summary>
+    /// Erases only this prefix's history, including what a retention keeps. If absent, retentions are spared.
+    /// </summary>
+    public string? Prefix { get; init; }
+}
 
 /// <summary>The body of <c>POST /v1/revision/bump</c>.</summary>
 /// <param name="Above">The last known revision of the store that clients are migrating from.</param>

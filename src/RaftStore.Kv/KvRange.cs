@@ -73,6 +73,9 @@ public readonly record struct KvRange(ReadOnlyMemory<byte> Start, ReadOnlyMemory
             && (End is not { } end || (other.End is { } last && last.Span.SequenceCompareTo(end.Span) <= 0))
         );
 
+    /// <summary>True if one of the ranges contains the start of the other.</summary>
+    public bool Overlaps(KvRange other) => Contains(other.Start.Span) || other.Contains(Start.Span);
+
     /// <summary>
     /// True if both ranges have the same start and end bytes. The == operator compares memory locations instead.
     /// </summary>

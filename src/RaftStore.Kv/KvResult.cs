@@ -114,6 +114,18 @@ public enum KvStatus : byte
 
     /// <summary>A compressed value in the command does not decode; nothing changed.</summary>
     DamagedValue = 27,
+
+    /// <summary>No retention has exactly this prefix; nothing changed.</summary>
+    RetentionNotFound = 28,
+
+    /// <summary>Another retention covers some keys of the prefix; nothing changed.</summary>
+    RetentionOverlaps = 29,
+
+    /// <summary>The quota has no room for the size of the retention; nothing changed.</summary>
+    NoRoomForRetention = 30,
+
+    /// <summary>The store has <see cref="Tables.Retention.MaxCount"/> retentions or erasures; nothing changed.</summary>
+    TooManyPrefixes = 31,
 }
 
 /// <summary>A lease that was granted or renewed.</summary>
@@ -336,11 +348,11 @@ public readonly record struct KvResult(
     {
         result = default;
 
-        // DamagedValue is the highest status, and QuotaPayload the highest kind of payload.
+        // TooManyPrefixes is the highest status, and QuotaPayload the highest kind of payload.
         if (
             source.Length < HeaderBytes
             || source[0] != Format
-            || source[1] > (byte)KvStatus.DamagedValue
+            || source[1] > (byte)KvStatus.TooManyPrefixes
             || source[2] > QuotaPayload
             || source[3] > (LeaseFlag | CostFlag)
         )

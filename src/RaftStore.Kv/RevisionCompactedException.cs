@@ -1,7 +1,7 @@
 namespace RaftStore.Kv;
 
 /// <summary>
-/// A read could not continue, because its revision was compacted meanwhile and the versions are gone.
+/// A read could not continue, because its revision is compacted and the versions are gone.
 /// </summary>
 public sealed class RevisionCompactedException(long revision)
-    : Exception($"Revision {revision} was compacted while it was being read.");
+    : Exception($"Revision {revision} has been compacted for some of the keys.");

@@ -60,6 +60,7 @@ internal static class CommandRunner
                 DiffCommand.Create(),
                 RevertCommand.CreateUndo(),
                 RevertCommand.Create(),
+                RetentionCommand.Create(),
                 CompactCommand.Create()
             },
             {

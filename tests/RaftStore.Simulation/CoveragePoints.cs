@@ -300,6 +300,17 @@ internal static class CoveragePoints
         "renewal went to the log while its checkpoint was in flight",
     ];
 
+    public static IReadOnlyList<string> OfRetention { get; } =
+    [
+        "erased revision refused",
+        "retention ran out of space",
+        "revert from a retention",
+        "revision beyond a retention refused",
+        "revision read from a retention",
+        "whole revision undone from a retention",
+        "write refused by a full store with a retention",
+    ];
+
     public static IReadOnlyList<string> OfBackups { get; } =
     [
         "bucket damaged an object",

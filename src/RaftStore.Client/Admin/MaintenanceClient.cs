@@ -4,6 +4,7 @@ namespace RaftStore.Client;
 public sealed class MaintenanceClient
 {
     private const string SettingsTarget = "/v1/cluster/settings";
+    private const string RetentionsTarget = "/v1/retentions";
 
     private readonly RequestRunner _runner;
 
@@ -70,17 +71,31 @@ public sealed class MaintenanceClient
             cancellationToken
         );
 
-    /// <summary>Drops the history before a revision. Current values are kept.</summary>
+    /// <summary>Drops the shared history before a revision. Current values and retentions are kept.</summary>
     /// <returns>The store's revision.</returns>
     /// <exception cref="RaftStoreException">
     /// <see cref="RaftStoreErrorCode.Compacted"/> or <see cref="RaftStoreErrorCode.FutureRevision"/>.
     /// </exception>
-    public async Task<long> CompactAsync(long revision, CancellationToken cancellationToken = default)
+    public Task<long> CompactAsync(long revision, CancellationToken cancellationToken = default) =>
+        CompactPrefixAsync(prefix: null, revision, cancellationToken);
+
+    /// <summary>
+    /// Erases a prefix's history before a revision, including what a retention keeps. Other keys keep theirs.
+    /// </summary>
+    /// <param name="prefix">At most 256 bytes; null to do what <see cref="CompactAsync"/> does.</param>
+    /// <param name="revision">The oldest revision that stays readable.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    /// <returns>The store's revision.</returns>
+    public async Task<long> CompactPrefixAsync(
+        string? prefix,
+        long revision,
+        CancellationToken cancellationToken = default
+    )
     {
         ArgumentOutOfRangeException.ThrowIfNegative(revision);
         ApiRequest call = ApiRequest
             .Write(HttpMethod.Post, "/v1/compact")
-            .WithJson(new(revision), ApiJson.Default.CompactRequest);
+            .WithJson(new(revision) { Prefix = prefix }, ApiJson.Default.CompactRequest);
         return (
             await _runner
                 .RunAsync(call with { UsesSession = true }, ApiJson.Default.CompactResponse, cancellationToken)
@@ -89,7 +104,7 @@ public sealed class MaintenanceClient
     }
 
     /// <summary>
-    /// Raises the revision above all revisions of another store, and drops all history. Call this method before
+    /// Raises the revision above all revisions of another store, and drops shared history. Call this method before
     /// migrating clients to RaftStore. A migrated client gets a "compacted" error if it asks for a revision of the old
     /// store.
     /// </summary>
@@ -212,6 +227,42 @@ public sealed class MaintenanceClient
     /// </exception>
     public Task<PrefixQuotaInfo> DeleteQuotaAsync(ByteSequence prefix, CancellationToken cancellationToken = default) =>
         _runner.RunAsync(WriteQuota(HttpMethod.Delete, prefix), ApiJson.Default.PrefixQuotaInfo, cancellationToken);
+
+    /// <summary>Lists the prefixes that keep their own history, and of which the caller may read a part.</summary>
+    public Task<RetentionList> RetentionsAsync(
+        ReadConsistency consistency = ReadConsistency.Linearizable,
+        CancellationToken cancellationToken = default
+    ) => _runner.RunAsync(Read(RetentionsTarget, consistency), ApiJson.Default.RetentionList, cancellationToken);
+
+    /// <summary>Lets a prefix keep its changes, whatever happens to the history that all keys share.</summary>
+    /// <param name="prefix">At most 256 bytes. It must not overlap the prefix of another retention.</param>
+    /// <param name="age">How long to keep the changes.</param>
+    /// <param name="maxBytes">The size to reserve in the quota; null for the present size, or else 8 MiB.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    /// <returns>All retentions afterwards.</returns>
+    public Task<RetentionList> SetRetentionAsync(
+        string prefix,
+        TimeSpan age,
+        long? maxBytes = null,
+        CancellationToken cancellationToken = default
+    ) =>
+        ChangeRetentionAsync(
+            ApiRequest
+                .Write(HttpMethod.Put, RetentionsTarget)
+                .WithJson(new(prefix, (long)age.TotalMilliseconds, maxBytes), ApiJson.Default.SetRetentionRequest),
+            cancellationToken
+        );
+
+    /// <summary>Deletes the retention of exactly this prefix, and the history that only it keeps.</summary>
+    /// <returns>All retentions afterwards.</returns>
+    public Task<RetentionList> DeleteRetentionAsync(string prefix, CancellationToken cancellationToken = default) =>
+        ChangeRetentionAsync(
+            ApiRequest.Write(HttpMethod.Delete, $"{RetentionsTarget}?prefix={Uri.EscapeDataString(prefix)}"),
+            cancellationToken
+        );
+
+    private Task<RetentionList> ChangeRetentionAsync(ApiRequest request, CancellationToken cancellationToken) =>
+        _runner.RunAsync(request with { UsesSession = true }, ApiJson.Default.RetentionList, cancellationToken);
 
     private static ApiRequest WriteQuota(HttpMethod method, ByteSequence prefix) =>
         ApiRequest.Write(method, new RequestTarget("/v1/quotas").AddBytes("prefix", prefix.Span).ToString()) with

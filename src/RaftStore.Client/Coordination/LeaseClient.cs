@@ -1,7 +1,8 @@
 namespace RaftStore.Client;
 
 /// <inheritdoc cref="ILeaseClient"/>
-internal sealed class LeaseClient(RequestRunner runner, LeaseKeeper keeper, Fence? fence) : ILeaseClient
+internal sealed class LeaseClient(RequestRunner runner, LeaseKeeper keeper, Fence? fence, string? message = null)
+    : ILeaseClient
 {
     private const string LeasesTarget = "/v1/leases";
 
@@ -91,6 +92,7 @@ internal sealed class LeaseClient(RequestRunner runner, LeaseKeeper keeper, Fenc
         {
             UsesSession = true,
             Fence = fence,
+            Message = message,
         };
         ApiResponse response = await runner.RunAsync(request, cancellationToken).ConfigureAwait(false);
         return response.Code == RaftStoreErrorCode.LeaseNotFound

@@ -13,6 +13,15 @@ namespace RaftStore.Client;
 /// <param name="IsTimeInDoubt">True if that clock disagrees with a later leader's by more than a second.</param>
 public sealed record ChangeInfo(DateTimeOffset Time, string Author, string AuthorKind, bool IsTimeInDoubt = false)
 {
+    /// <summary>The author's message; null for none. Show it as plain text.</summary>
+    public string? Message { get; init; }
+
+    /// <summary>The revision that this change undid, wholly or in part; 0 for none.</summary>
+    public long Undid { get; init; }
+
+    /// <summary>The revision to which this change reverted its keys; 0 for none.</summary>
+    public long RevertedTo { get; init; }
+
     /// <summary>Reads the headers of a get; null if the time is unknown.</summary>
     internal static ChangeInfo? Of(ApiResponse response) =>
         DateTimeOffset.TryParse(
@@ -26,5 +35,10 @@ public sealed record ChangeInfo(DateTimeOffset Time, string Author, string Autho
                 kind,
                 response.Header("RaftStore-Time-In-Doubt") is not null
             )
+            {
+                Message = response.Header("RaftStore-Message") is { } message ? Uri.UnescapeDataString(message) : null,
+                Undid = response.Number("RaftStore-Undid") ?? 0,
+                RevertedTo = response.Number("RaftStore-Reverted-To") ?? 0,
+            }
             : null;
 }

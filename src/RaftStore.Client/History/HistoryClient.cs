@@ -6,7 +6,8 @@ namespace RaftStore.Client;
 /// Implements <see cref="IHistoryClient"/> over the HTTP API. Only the first request of a call may name a time. Later
 /// pages and retried writes name revisions, whose meaning cannot change.
 /// </summary>
-internal sealed class HistoryClient(ClientContext context, RequestRunner runner) : IHistoryClient
+internal sealed class HistoryClient(ClientContext context, RequestRunner runner, string? message = null)
+    : IHistoryClient
 {
     /// <summary>
     /// The extra time for a revert. If a node responds with a timeout meanwhile, the retry gets the first attempt's
@@ -14,13 +15,20 @@ internal sealed class HistoryClient(ClientContext context, RequestRunner runner)
     /// </summary>
     private static readonly TimeSpan RevertTime = TimeSpan.FromMinutes(1);
 
-    public async Task<ResolvedMoment> ResolveAsync(
+    public Task<ResolvedMoment> ResolveAsync(
         Moment? moment,
-        ReadConsistency consistency = ReadConsistency.Linearizable,
-        CancellationToken cancellationToken = default
+        ReadConsistency consistency,
+        CancellationToken cancellationToken
+    ) => ResolveAsync(KeyRange.All, moment, consistency, cancellationToken);
+
+    public async Task<ResolvedMoment> ResolveAsync(
+        KeyRange range,
+        Moment? moment,
+        ReadConsistency consistency,
+        CancellationToken cancellationToken
     )
     {
-        RequestTarget target = new RequestTarget("/v1/revision").Add("at", ToAbsolute(moment));
+        RequestTarget target = RequestTarget.Of("/v1/revision", range).Add("at", ToAbsolute(moment));
         ApiResponse response = await GetAsync("resolve", target, consistency, minRevision: 0, cancellationToken)
             .ConfigureAwait(false);
         MomentResponse found = response.Read(ApiJson.Default.MomentResponse);
@@ -51,6 +59,11 @@ internal sealed class HistoryClient(ClientContext context, RequestRunner runner)
                 .Add("limit", options.PageSize)
                 .Add("changes", options.MaxChanges)
                 .Add("min_deletes", options.MinDeletes);
+            if (options.Author is not null)
+            {
+                target = target.Add("author", Uri.EscapeDataString(options.Author));
+            }
+
             ApiResponse response = await GetAsync("log", target, options.Consistency, next ?? 0, cancellationToken)
                 .ConfigureAwait(false);
             if (since is null && next is not null && response.Code == RaftStoreErrorCode.Compacted)
@@ -142,7 +155,9 @@ internal sealed class HistoryClient(ClientContext context, RequestRunner runner)
     {
         ArgumentNullException.ThrowIfNull(to);
         long revision = to.Revision
-            ?? (await ResolveAsync(to, cancellationToken: cancellationToken).ConfigureAwait(false)).Revision;
+            ?? (
+                await ResolveAsync(range, to, ReadConsistency.Linearizable, cancellationToken).ConfigureAwait(false)
+            ).Revision;
         RevertRequest body = new(revision.ToString(CultureInfo.InvariantCulture), options?.UnchangedSince);
         return await ApplyAsync(range, body, revision, options, cancellationToken).ConfigureAwait(false);
     }
@@ -195,6 +210,11 @@ internal sealed class HistoryClient(ClientContext context, RequestRunner runner)
             Revision = revision.Revision,
             Info = revision.Time is { } time
                 ? new ChangeInfo(time, revision.Author, revision.AuthorKind, revision.TimeInDoubt)
+                {
+                    Message = revision.Message,
+                    Undid = revision.Undid,
+                    RevertedTo = revision.RevertedTo,
+                }
                 : null,
             Puts = revision.Puts,
             Deletes = revision.Deletes,
@@ -222,6 +242,7 @@ internal sealed class HistoryClient(ClientContext context, RequestRunner runner)
             Deletes = body.Deletes,
             Leased = body.Leased,
             LeasedKeys = [.. body.LeasedKeys.Select(key => new ByteSequence(key))],
+            CommonPrefix = body.CommonPrefix,
         };
     }
 
@@ -245,6 +266,7 @@ internal sealed class HistoryClient(ClientContext context, RequestRunner runner)
             UsesSession = true,
             IdempotencyKey = HeaderValueValidator.IdempotencyKey(options?.IdempotencyKey),
             Fence = options?.Fence ?? context.Options.Fence,
+            Message = message,
             Wait = RevertTime,
         };
         ApiResponse response = await runner

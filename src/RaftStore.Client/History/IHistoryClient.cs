@@ -21,6 +21,16 @@ public interface IHistoryClient
         CancellationToken cancellationToken = default
     );
 
+    /// <summary>
+    /// Finds the revision of a moment for a range, whose retention may reach further back. Needs no permission.
+    /// </summary>
+    Task<ResolvedMoment> ResolveAsync(
+        KeyRange range,
+        Moment? moment,
+        ReadConsistency consistency = ReadConsistency.Linearizable,
+        CancellationToken cancellationToken = default
+    ) => ResolveAsync(moment, consistency, cancellationToken);
+
     /// <summary>Lists the revisions that changed a range, newest first. Only one page is in memory at a time.</summary>
     IAsyncEnumerable<RevisionSummary> LogAsync(
         KeyRange range,

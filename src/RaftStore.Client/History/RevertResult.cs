@@ -48,4 +48,7 @@ public sealed class RevertResult
 
     /// <summary>The first of those keys, at most 100. A diff shows all.</summary>
     public IReadOnlyList<ByteSequence> LeasedKeys { get; init; } = [];
+
+    /// <summary>In the preview of an undo without a prefix: the prefix that its keys share.</summary>
+    internal byte[]? CommonPrefix { get; init; }
 }

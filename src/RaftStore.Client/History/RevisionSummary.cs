@@ -12,6 +12,9 @@ public sealed class LogOptions
     /// <summary>Only the revisions that deleted at least this many keys are listed.</summary>
     public int MinDeletes { get; init; }
 
+    /// <summary>Only the revisions of the user or token with this name are listed; null for all.</summary>
+    public string? Author { get; init; }
+
     /// <summary>The most changes to list for each revision, from 0 to 1,000. The default is 10.</summary>
     public int MaxChanges { get; init; } = 10;
 

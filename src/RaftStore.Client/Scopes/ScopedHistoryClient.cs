@@ -7,7 +7,14 @@ internal sealed class ScopedHistoryClient(IHistoryClient parent, KeyScope scope)
         Moment? moment,
         ReadConsistency consistency = ReadConsistency.Linearizable,
         CancellationToken cancellationToken = default
-    ) => parent.ResolveAsync(moment, consistency, cancellationToken);
+    ) => ResolveAsync(KeyRange.All, moment, consistency, cancellationToken);
+
+    public Task<ResolvedMoment> ResolveAsync(
+        KeyRange range,
+        Moment? moment,
+        ReadConsistency consistency,
+        CancellationToken cancellationToken
+    ) => parent.ResolveAsync(scope.Add(range), moment, consistency, cancellationToken);
 
     public IAsyncEnumerable<RevisionSummary> LogAsync(
         KeyRange range,

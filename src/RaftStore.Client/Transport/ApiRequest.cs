@@ -48,6 +48,9 @@ internal sealed record ApiRequest
     /// <summary>The lock that must still be held; null for none.</summary>
     public Fence? Fence { get; init; }
 
+    /// <summary>The message for the history; null for none.</summary>
+    public string? Message { get; init; }
+
     /// <summary>Whether the write is safe to repeat even without an idempotency key.</summary>
     public bool IsRepeatable { get; init; }
 

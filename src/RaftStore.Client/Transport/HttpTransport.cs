@@ -269,6 +269,7 @@ internal sealed class HttpTransport : IDisposable
             call.SessionWrite is { Ack: > 0 and var ack } ? ack.ToString(CultureInfo.InvariantCulture) : null
         );
         Add(headers, "RaftStore-Fence", request.Fence?.ToString());
+        Add(headers, "RaftStore-Message", request.Message is null ? null : Uri.EscapeDataString(request.Message));
         if (request.Condition is { } condition)
         {
             Add(headers, condition.Name, condition.Value);

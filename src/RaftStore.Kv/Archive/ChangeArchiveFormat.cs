@@ -30,7 +30,7 @@ public sealed record ChangeArchiveHeader(
 ///  12  u32  records
 ///  16  i64  the fields of ChangeArchiveHeader, in their order
 ///  64  the records of the settings, the users, the rules version, the quotas (without usage),
-///      the deleted accounts and the leaders' clocks,
+///      the deleted accounts, the leaders' clocks, the retentions and the erasures,
 ///      as of the last change; the recent changes of tables, at least one; one link; then the changes, oldest first
 ///
 /// record
@@ -46,9 +46,10 @@ public sealed record ChangeArchiveHeader(
 ///           in milliseconds since 1970
 ///  16  i64  version; 0 marks a deletion
 ///  24  i64  lease; 0 for none, and in a deletion
-///  32  u32  bytes of the key; the top bit is set if an attribution follows
+///  32  u32  bytes of the key; bit 31 is set if an attribution follows, and bit 30 if a note does
 ///  36  u32  bytes of the value
 ///  40  only with an attribution: i64 the leader's time of day, i64 account
+///      only with a note, in a revision's first change: i64 bytes of the note's record, the record
 ///      only with a lease: its i64 time to live in milliseconds (0 if the lease has ended since),
 ///        i64 kind and i64 owner
 ///      the key and the value
@@ -61,6 +62,7 @@ internal static class ChangeArchiveFormat
     internal const int ChangeBytes = 40;
     internal const int LeaseBytes = 24;
     internal const uint AttributedFlag = 1U << 31;
+    internal const uint NoteFlag = 1U << 30;
     internal const uint LinkId = 1001;
     internal const uint TableChangeId = 1002;
     internal const int TableChangeBytes = 32;

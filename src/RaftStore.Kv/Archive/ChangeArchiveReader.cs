@@ -18,7 +18,8 @@ internal readonly record struct ArchivedChange(
     KvLease? Lease,
     ReadOnlyMemory<byte> Key,
     ReadOnlyMemory<byte> Value,
-    Attribution Attribution
+    Attribution Attribution,
+    ChangeNote? Note = null
 );
 
 /// <summary>
@@ -141,7 +142,8 @@ public sealed class ChangeArchiveReader
         long leaseId = head.FieldAt(3);
         (uint keyBytes, uint valueBytes) = ChangeArchiveFormat.Unpack(head.FieldAt(4));
         bool isAttributed = keyBytes >= ChangeArchiveFormat.AttributedFlag;
-        keyBytes &= ~ChangeArchiveFormat.AttributedFlag;
+        bool hasNote = (keyBytes & ChangeArchiveFormat.NoteFlag) != 0;
+        keyBytes &= ChangeArchiveFormat.NoteFlag - 1;
         if (
             revision < _minNextRevision
             || revision > Header.Revision
@@ -156,6 +158,7 @@ public sealed class ChangeArchiveReader
         }
 
         Attribution attribution = isAttributed ? Attribution.Read(Read(Attribution.EncodedBytes).Span) : default;
+        ChangeNote? note = hasNote ? ReadNote() : null;
         KvLease? lease = leaseId == 0 ? null : ReadLease(leaseId);
         ReadOnlyMemory<byte> keyAndValue = Read((int)(keyBytes + valueBytes));
         change = new ArchivedChange(
@@ -165,7 +168,8 @@ public sealed class ChangeArchiveReader
             lease,
             keyAndValue[..(int)keyBytes],
             keyAndValue[(int)keyBytes..],
-            attribution
+            attribution,
+            note
         );
 
         // The next change may belong to the same revision.
@@ -196,6 +200,12 @@ public sealed class ChangeArchiveReader
             default:
                 return Tables.Find(id)?.TryRestore(record) == true;
         }
+    }
+
+    private ChangeNote ReadNote()
+    {
+        int bytes = (int)Math.Clamp(Read(sizeof(long)).Span.FieldAt(0), 0, ushort.MaxValue);
+        return ChangeNote.Read(Read(bytes).Span) ?? throw Invalid($"A note of {bytes} bytes is impossible.");
     }
 
     private KvLease ReadLease(long id)

@@ -15,7 +15,7 @@ namespace RaftStore.Kv.Archive;
 /// not at all. Each list also holds a copy of the users and settings, and says when they changed. The replay takes the
 /// copy that was in force at the target. Lease renewals, locks and logins are not archived, so their state at the
 /// target is unknown. The replay therefore removes all locks and logins. Leases that have keys are renewed, and all
-/// other leases are removed. The replay compacts history as it goes, so it needs no more memory than a node.
+/// other leases are removed. History keeps to the store's limits, so the replay needs no more memory than a node.
 /// <para>
 /// The leaders' clocks cannot always tell whether a change lies before or after a target time. Such a change is "in
 /// doubt". The replay stops before the first one, and reads on only to report how far the doubt extends.
@@ -62,18 +62,6 @@ public sealed class ChangeArchiveReplayer
         _coveredRevision = _state.Revision;
         _lastChangeRevision = _state.Revision;
         _state.Tables.Get<LoginTable>().Clear();
-
-        // The replay does not advance cluster time, so the backup's clocks would misplace the replayed revisions.
-        _state.Clock.Clear();
-        foreach (KvLease lease in store.Current.Table<LeasesView>().All)
-        {
-            _state.Leases.Renew(lease, _state.ClusterTimeMs);
-            RemoveIfUnused(lease.Id);
-        }
-
-        // An empty entry makes these changes visible to readers.
-        BeginRevision(_state.Revision + 1);
-        EndRevision(publishes: true);
     }
 
     /// <summary>
@@ -136,6 +124,13 @@ public sealed class ChangeArchiveReplayer
         }
 
         BeginRevision(_state.Revision + 1);
+        if (header.AppliedIndex > _tablesIndex)
+        {
+            // A retention that was set within this list must keep the list's changes.
+            _state.Clock.Use(changes.Tables.Get<ClockTable>().History);
+            UseRetentions(changes, mayShorten: false);
+        }
+
         ArchivedChange? next = ApplyUpToTarget(changes);
 
         // Some revisions change no key, such as those that a revision bump skips.
@@ -144,8 +139,8 @@ public sealed class ChangeArchiveReplayer
         _coveredRevision = Math.Max(_coveredRevision, end);
 
         // Such revisions have no time of their own, so the store takes them only if the whole list lies before the
-        // target time. A bump to 0 keeps the store's revision, and only compacts history.
-        _state.BumpRevision(header.TimeMs <= _target.TimeMs ? end : 0);
+        // target time.
+        SkipTo(header.TimeMs <= _target.TimeMs ? end : 0);
         UseTablesUpToTarget(changes);
         RulesVersionTable.RequireRules(_state.Tables, hasKeys: _state.Totals.Versions > 0);
         EndRevision(publishes: true);
@@ -169,19 +164,47 @@ public sealed class ChangeArchiveReplayer
         EndRevision(publishes: true);
     }
 
+    /// <summary>Ends the replay: renews the leases, and forgets the clocks that came after the target.</summary>
+    public void Finish()
+    {
+        BeginRevision(_state.Revision + 1);
+        _state.BumpRevision(0);
+        _state.Clock.Use(
+            _state
+                .Clock.History.Periods.Where(period =>
+                    period.FirstRevision <= _state.Revision && period.ClusterTimeMs <= _state.ClusterTimeMs
+                )
+                .Aggregate(ClockHistory.Empty, (history, period) => history.With(period))
+        );
+        foreach (KvLease lease in _store.Current.Table<LeasesView>().All)
+        {
+            _state.Leases.Renew(lease, _state.ClusterTimeMs);
+            RemoveIfUnused(lease.Id);
+        }
+
+        EndRevision(publishes: true);
+    }
+
     private static FormatException Diverged(FormattableString how) =>
         ChangeArchiveReader.Invalid(
             $"The changes belong to another history than the backup: {FormattableString.Invariant(how)}."
         );
 
     /// <summary>
-    /// Begins applying a log entry, and compacts all history. <paramref name="revision"/> is assigned to the first
-    /// change in the log entry.
+    /// Begins applying a log entry. <paramref name="revision"/> is assigned to the first change in the log entry.
     /// </summary>
-    private void BeginRevision(long revision)
+    private void BeginRevision(long revision, long clusterTimeMs = 0)
     {
-        _state.BeginEntry(_state.AppliedIndex + 1, _state.ClusterTimeMs);
-        _state.BumpRevision(revision - 1);
+        _state.BeginEntry(_state.AppliedIndex + 1, Math.Max(_state.ClusterTimeMs, clusterTimeMs));
+        SkipTo(revision - 1);
+    }
+
+    private void SkipTo(long revision)
+    {
+        if (revision > _state.Revision)
+        {
+            _state.BumpRevision(revision);
+        }
     }
 
     private void EndRevision(bool publishes)
@@ -218,7 +241,8 @@ public sealed class ChangeArchiveReplayer
                 }
 
                 _lastChangeRevision = change.Revision;
-                BeginRevision(change.Revision);
+                BeginRevision(change.Revision, change.Attribution.IsKnown ? change.TimeMs : 0);
+                _state.Note = change.Note;
             }
 
             if (change.Revision > revisionAtStart)
@@ -334,6 +358,43 @@ public sealed class ChangeArchiveReplayer
             _state.Auth.CopyFrom(changes.Tables.Get<AuthTable>());
             _state.Tables.Get<FormerAccountTable>().CopyFrom(changes.Tables.Get<FormerAccountTable>());
             UseQuotas(changes.Tables.Get<QuotaTable>());
+            UseRetentions(changes, mayShorten: true);
+        }
+    }
+
+    /// <summary>Gives the store a list's retentions.</summary>
+    /// <param name="mayShorten">False to leave out all that would drop history, as the target may lie before it.</param>
+    private void UseRetentions(ChangeArchiveReader changes, bool mayShorten)
+    {
+        RetainedHistory history = _state.Retained;
+        RetentionsView archived = changes.Tables.Get<RetentionTable>().Current;
+        foreach (
+            Retention own in history.Current.All.Where(own =>
+                mayShorten && !archived.All.Any(one => one.Range.IsSameAs(own.Range))
+            )
+        )
+        {
+            history.Set(own.Range.Start, ageMs: 0, maxBytes: 0);
+        }
+
+        // A deleted retention must be gone before one that overlaps it is set.
+        history.TryDropDue(int.MaxValue, ignoresBudget: true);
+        foreach (Retention wanted in archived.All)
+        {
+            Retention? own = mayShorten ? null : history.Current.Find(wanted.Range.Start.Span);
+            history.Set(
+                wanted.Range.Start,
+                Math.Max(wanted.AgeMs, own?.AgeMs ?? 0),
+                Math.Max(wanted.MaxBytes, own?.MaxBytes ?? 0),
+                wanted
+            );
+        }
+
+        foreach (
+            HistoryGap erasure in archived.Gaps.Where(gap => mayShorten && gap.IsErasure && gap.End <= _state.Revision)
+        )
+        {
+            foreach (object? _ in history.Erase(erasure)) { }
         }
     }
 

@@ -1,3 +1,4 @@
+using RaftStore.Kv.History;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.Reads;
 using RaftStore.Kv.State;
@@ -25,7 +26,7 @@ public static class ChangeArchiveWriter
     /// <param name="nowMs">The wall clock, in milliseconds since 1970.</param>
     /// <param name="previous">The name of the file that holds the changes before these; empty if there is none.</param>
     /// <exception cref="RevisionCompactedException">
-    /// The reader has expired, because the memory of its compacted changes was needed.
+    /// The reader has expired, because the memory of its compacted changes was needed; or a change was erased.
     /// </exception>
     public static IEnumerable<int> Write(
         KvReader reader,
@@ -38,6 +39,11 @@ public static class ChangeArchiveWriter
         KvView view = reader.View;
         VersionStore store = reader.Store;
         long position = reader.FindFirstChange(after);
+        if (after < view.Past.ErasedBefore(KvRange.From(default)))
+        {
+            throw new RevisionCompactedException(after + 1);
+        }
+
         LeasesView leases = view.Table<LeasesView>();
         ArrayBufferWriter<byte> batch = new(2 * BatchBytes);
         WriteHeader(
@@ -64,7 +70,12 @@ public static class ChangeArchiveWriter
                     batch,
                     change,
                     change.Stamp.Attribution.IsKnown ? change.Stamp.ClusterTimeMs : nowMs,
-                    leases
+                    leases,
+                    change.Stamp.Ordinal == 0
+                        ? (
+                            view.NoteOf(change.ModRevision) ?? store.DroppedNotes.GetValueOrDefault(change.ModRevision)
+                        )?.ToRecord(change.ModRevision)
+                        : null
                 );
             }
         }
@@ -86,7 +97,12 @@ public static class ChangeArchiveWriter
         string previous
     )
     {
-        TableView[] tables = [.. ChangeArchiveFormat.TablesOf(view.Summary.Tables), view.Table<ClockView>()];
+        TableView[] tables =
+        [
+            .. ChangeArchiveFormat.TablesOf(view.Summary.Tables),
+            view.Table<ClockView>(),
+            view.Table<RetentionsView>(),
+        ];
         TableChange[] tableChanges = TableChangeLog.Since(view.TableChanges, header.AfterRevision);
         const int LinkRecords = 1;
         int records = (int)tables.Sum(table => table.Count) + tableChanges.Length + LinkRecords;
@@ -129,13 +145,15 @@ public static class ChangeArchiveWriter
         ArrayBufferWriter<byte> target,
         in KvItemSpan change,
         long timeMs,
-        LeasesView leases
+        LeasesView leases,
+        byte[]? note
     )
     {
         bool isDeletion = change.Version == 0;
         long leaseId = isDeletion ? 0 : change.Lease;
         Attribution attribution = change.Stamp.Attribution;
         uint keyBytes = (uint)change.Key.Length | (attribution.IsKnown ? ChangeArchiveFormat.AttributedFlag : 0);
+        keyBytes |= note is null ? 0 : ChangeArchiveFormat.NoteFlag;
         target.WriteFields(
             change.ModRevision,
             timeMs,
@@ -146,6 +164,12 @@ public static class ChangeArchiveWriter
         if (attribution.IsKnown)
         {
             target.WriteFields(attribution.TimeMs, attribution.Account);
+        }
+
+        if (note is not null)
+        {
+            target.WriteFields(note.Length);
+            target.Write(note);
         }
 
         if (leaseId != 0)

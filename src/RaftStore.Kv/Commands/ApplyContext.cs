@@ -127,7 +127,10 @@ internal sealed class ApplyContext(KvState state)
     /// </summary>
     internal KvResult Read(in RangeQuery query)
     {
-        if (query.Revision != 0 && !new RevisionBounds(state.CompactedRevision, state.Revision).Allow(query.Revision))
+        if (
+            query.Revision != 0
+            && state.Past.Of(query.Range, query.Revision, isShared: true) != RevisionAvailability.Readable
+        )
         {
             return Unchanged(query.Revision > state.Revision ? KvStatus.FutureRevision : KvStatus.AlreadyCompacted);
         }

@@ -28,6 +28,7 @@ internal static class CommandRegistry
         new CommandKind<RevertCommand>(),
         new CommandKind<CheckpointLeasesCommand>(),
         new CommandKind<IncrementCommand>(),
+        new CommandKind<SetRetentionCommand>(),
     ]);
 
     /// <summary>Validates a command. Returns the error, or null.</summary>

@@ -6,16 +6,17 @@ using RaftStore.Kv.State;
 namespace RaftStore.Kv.Commands;
 
 /// <summary>
-/// A client's command with a header that holds its credential, its idempotency key and its fence. Each of the three is
+/// A client's command with a header that holds its credential, its message, its idempotency key and its fence. Each is
 /// optional. A fence names a lock and a fencing token: the command runs only while that token holds the lock. The
 /// credential and its permissions are checked when the entry is applied.
 /// </summary>
 /// <remarks>
 /// <code>
 ///  0  kind 15, format 1, flags (bit 0: a credential follows, 1: an idempotency key, 2: a fence,
-///     3: the credential is a JWT, 4: it is a login), 0
+///     3: the credential is a JWT, 4: it is a login, 5: a message), 0
 ///  4  the credential:       i64 the account's number, i64 the secret's revision, i64 the expiry; for a JWT,
 ///                           then i64 its key and i64 its rule; for a login, then u128 its token's hash
+///     the message:          i64 zero, u16 bytes of the message, the message as UTF-8
 ///     the idempotency key:  i64 the acknowledged sequence number, u16 bytes of the key, the key in visible ASCII
 ///     the fence:            i64 the token, u16 bytes of the lock's name, the name as UTF-8
 ///     the command
@@ -28,6 +29,7 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
     private const byte FenceFlag = 4;
     private const byte JwtFlag = 8;
     private const byte LoginFlag = 16;
+    private const byte MessageFlag = 32;
     private const int CredentialBytes = 3 * sizeof(long);
     private const int JwtBytes = 2 * sizeof(long);
     private const int LoginBytes = 16;
@@ -41,7 +43,7 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
     /// <summary>The caller's credential; the default if the caller is anonymous.</summary>
     internal Credential Credential { get; private init; }
 
-    /// <summary>Null if there is neither an idempotency key nor a fence.</summary>
+    /// <summary>Null if there is no message, idempotency key or fence.</summary>
     internal WriteGuard? Guard { get; private init; }
 
     internal ReadOnlySpan<byte> Inner { get; private init; }
@@ -89,12 +91,22 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
             flags |= FenceFlag;
         }
 
+        if (guard?.Message is not null)
+        {
+            flags |= MessageFlag;
+        }
+
         if (flags == 0)
         {
             return command;
         }
 
-        int headerBytes = CommandLayout.StartBytes + credentialBytes + BytesOf(guard?.OnceKey) + BytesOf(guard?.Lock);
+        int headerBytes =
+            CommandLayout.StartBytes
+            + credentialBytes
+            + BytesOf(guard?.Message)
+            + BytesOf(guard?.OnceKey)
+            + BytesOf(guard?.Lock);
         byte[] guarded = GC.AllocateUninitializedArray<byte>(headerBytes + command.Length);
         CommandLayout.WriteStart(guarded, Kind, (byte)flags);
         Span<byte> rest = guarded.AsSpan(CommandLayout.StartBytes);
@@ -118,6 +130,7 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
 
         if (guard is not null)
         {
+            rest = WriteField(rest, number: 0, guard.Message);
             rest = WriteField(rest, guard.Acknowledged, guard.OnceKey);
             rest = WriteField(rest, guard.Token, guard.Lock);
         }
@@ -146,7 +159,7 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
     {
         if (!TryRead(bytes, out command))
         {
-            return "a command has a malformed credential, idempotency key or fence";
+            return "a command has a malformed credential, message, idempotency key or fence";
         }
 
         return command.Inner.StartsWith(Kind) ? "a command has two headers" : KvCommand.CheckRequest(command.Inner);
@@ -201,6 +214,14 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
             }
         }
 
+        // A deletion frees more than its note takes, once history has dropped it.
+        ChangeNote? note = guard.Message is null ? null : new(guard.Message);
+        if (note is not null && KvCommand.MayGrow(command) && !entry.State.HasCapacityFor(note.ChargedBytes))
+        {
+            return entry.Unchanged(KvStatus.QuotaReached);
+        }
+
+        entry.State.Note = note;
         return CommandRegistry.Find(command)!.Apply(command, entry);
     }
 
@@ -225,7 +246,10 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
         command = default;
 
         // After the kind and the format: at least one flag, all of them known, and no condition.
-        if (bytes is not [_, _, > 0 and <= (CredentialFlag | OnceFlag | FenceFlag | JwtFlag | LoginFlag), 0, ..])
+        if (
+            bytes
+            is not [_, _, > 0 and <= (CredentialFlag | OnceFlag | FenceFlag | JwtFlag | LoginFlag | MessageFlag), 0, ..]
+        )
         {
             return false;
         }
@@ -253,6 +277,19 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
             rest = rest[LoginBytes..];
         }
 
+        string? message = null;
+        if (
+            (bytes[2] & MessageFlag) != 0
+            && !(
+                TryReadField(ref rest, out long zero, out message)
+                && zero == 0
+                && Encoding.UTF8.GetByteCount(message) is > 0 and <= ChangeNote.MaxMessageBytes
+            )
+        )
+        {
+            return false;
+        }
+
         long acknowledged = 0;
         string? key = null;
         if (
@@ -274,7 +311,9 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
             return false;
         }
 
-        WriteGuard? guard = key is null && name is null ? null : new WriteGuard(key, acknowledged, name, token);
+        WriteGuard? guard = (key ?? name ?? message) is null
+            ? null
+            : new WriteGuard(key, acknowledged, name, token, message);
         command = new GuardedCommand
         {
             Credential = credential,

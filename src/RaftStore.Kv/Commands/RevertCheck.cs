@@ -14,7 +14,7 @@ namespace RaftStore.Kv.Commands;
 /// <c>current</c> is its newest version, which may be a tombstone. The caller passes each key to <see cref="Add"/>, may
 /// then run <see cref="CheckLostHistory"/>, and gets the verdict from <see cref="Finish"/>.
 /// </remarks>
-internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
+internal sealed class RevertCheck(ApplyContext entry, RevertCommand command)
 {
     /// <summary>A reverted key is found and compared twice, and then written.</summary>
     private const int KeyCost = 8;
@@ -30,7 +30,9 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
 
     // What the revert does to the store: the net growth of the live data, the size of the versions that it puts, and
     // the growth of the history by replaced versions and tombstones.
-    private long _growthBytes;
+    // From version 20, the live data includes the revert's note.
+    private long _growthBytes =
+        entry.State.Rules < RulesVersion.V20 ? 0 : (entry.State.Note ?? new(Message: null)).ChargedBytes;
     private long _putBytes;
     private long _historyBytes;
 
@@ -42,12 +44,7 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
     internal long TargetBytes { get; private set; }
 
     /// <summary>The bytes that history may take after the revert.</summary>
-    private long HistoryRoomBytes =>
-        Math.Clamp(
-            _state.Limits.EffectiveQuotaBytes - _state.LiveBytes - _growthBytes,
-            0,
-            _state.Limits.MaxHistoryBytes
-        );
+    private long HistoryRoomBytes => Math.Clamp(_state.FreeBytes - _growthBytes, 0, _state.Limits.MaxHistoryBytes);
 
     /// <summary>
     /// True if a revert writes a key, given its version at the target revision and its newest version.
@@ -102,7 +99,11 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
         {
             _refusal = entry.Unchanged(KvStatus.Forbidden);
         }
-        else if (HasChanged(_state.Versions, unchangedSince, target, current))
+        else if (!command.Reaches(_state.Past, current.Key))
+        {
+            _refusal = entry.Unchanged(KvStatus.AlreadyCompacted);
+        }
+        else if (HasChanged(_state.Versions, command.UnchangedSince, target, current))
         {
             _refusal = entry.Unchanged(KvStatus.RangeChanged) with { Version = current.ModRevision };
         }
@@ -149,7 +150,7 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
         // Walk the history that would be pushed out. Only revisions after "to", up to "unchangedSince", are undone.
         foreach (KeyVersion lost in _state.EventsToDrop(_state.HistoryBytes + _historyBytes - HistoryRoomBytes))
         {
-            if (lost.ModRevision > unchangedSince || !Charge(1))
+            if (lost.ModRevision > command.UnchangedSince || !Charge(1))
             {
                 yield break;
             }

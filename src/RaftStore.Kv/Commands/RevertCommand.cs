@@ -56,9 +56,11 @@ public readonly record struct RevertCommand(
     /// <inheritdoc/>
     public bool HasValidKeys => Prefix.Length <= HardLimits.MaxKeyBytes;
 
-    internal KvRange Range => Scope == RevertScope.Key ? KvRange.Only(Prefix) : KvRange.Prefix(Prefix);
+    /// <summary>The keys that the command may change.</summary>
+    public KvRange Range => Scope == RevertScope.Key ? KvRange.Only(Prefix) : KvRange.Prefix(Prefix);
 
-    internal bool IsWholeRevision => Scope == RevertScope.Revision && Prefix.IsEmpty;
+    /// <summary>True for an undo without a prefix.</summary>
+    public bool IsWholeRevision => Scope == RevertScope.Revision && Prefix.IsEmpty;
 
     private bool IsValid =>
         HasValidKeys && To >= 0 && UnchangedSince >= To && (Scope != RevertScope.Revision || UnchangedSince - To == 1);
@@ -106,21 +108,44 @@ public readonly record struct RevertCommand(
     }
 
     /// <summary>Begins a scan of the keys in the command's scope that were written after <see cref="To"/>.</summary>
-    /// <param name="revision">The store's revision.</param>
     /// <param name="cost">What the scan costs beside the keys that it visits; see <see cref="CostMeter"/>.</param>
-    internal IChangeScan Scan(VersionStore store, long revision, out long cost)
+    /// <returns>Null if history lacks those changes. For a whole revision, check <see cref="Reaches"/> too.</returns>
+    internal IChangeScan? Scan(VersionStore store, HistoryBounds past, out long cost)
     {
+        cost = 0;
+        if (IsWholeRevision ? past.IsSkipped(To) : past.Of(Range, To) == RevisionAvailability.Compacted)
+        {
+            return null;
+        }
+
         if (Scope != RevertScope.Revision)
         {
-            cost = 0;
-            return new DiffScan(store, Range, To, revision);
+            return new DiffScan(store, Range, To, past.Revision);
+        }
+
+        if (past.IsSkipped(UnchangedSince) || (To < past.Compacted && past.Retentions.Count == 0))
+        {
+            return null;
+        }
+
+        EventLog? log;
+        using (store.EnterRead(ChangeId.EndOf(past.Dropped)))
+        {
+            log = past.FindLog(store, Range, UnchangedSince);
         }
 
         // Every change of the revision is compared with the prefix, which costs 1, and 1 more for each KiB.
-        RevisionScan scan = new(store, Range, UnchangedSince, revision);
-        cost = scan.CountChanges() * (1 + (Prefix.Length >> 10));
+        RevisionScan? scan = log is null ? null : new(store, log, Range, UnchangedSince, past.Revision);
+        cost = (scan?.CountChanges() ?? 0) * (1 + (Prefix.Length >> 10));
         return scan;
     }
+
+    /// <summary>
+    /// True if a key that the scan visits can be read at <see cref="To"/>. Each key of a whole revision may have
+    /// another history.
+    /// </summary>
+    internal bool Reaches(HistoryBounds past, ReadOnlySpan<byte> key) =>
+        !IsWholeRevision || past.Retentions.Count == 0 || To >= past.Oldest(KvRange.Only(key.ToArray()));
 
     /// <remarks>
     /// The outcome reveals changes anywhere in the prefix, so the caller must be able to read all of it. Otherwise it
@@ -140,17 +165,14 @@ public readonly record struct RevertCommand(
     KvResult ICommand<RevertCommand>.Apply(ApplyContext entry)
     {
         KvState state = entry.State;
-        if (
-            To < state.CompactedRevision
-            || To > state.Revision
-            || (UnchangedSince > state.Revision && UnchangedSince != long.MaxValue)
-        )
+        IChangeScan? scan = Scan(state.Versions, state.Past, out long cost);
+        if (scan is null || To > state.Revision || (UnchangedSince > state.Revision && UnchangedSince != long.MaxValue))
         {
-            return entry.Unchanged(To < state.CompactedRevision ? KvStatus.AlreadyCompacted : KvStatus.FutureRevision);
+            return entry.Unchanged(scan is null ? KvStatus.AlreadyCompacted : KvStatus.FutureRevision);
         }
 
         // CheckAndExecute runs later, and replaces the result that is returned here.
-        entry.ContinueWith(CheckAndExecute(entry));
+        entry.ContinueWith(CheckAndExecute(entry, scan, cost));
         return entry.Result;
     }
 
@@ -158,14 +180,12 @@ public readonly record struct RevertCommand(
     /// Scans the changed keys twice: first to check the revert, then to write it. The apply thread may pause at each
     /// yield.
     /// </summary>
-    private IEnumerator CheckAndExecute(ApplyContext entry)
+    private IEnumerator CheckAndExecute(ApplyContext entry, IChangeScan scan, long cost)
     {
         KvState state = entry.State;
-        long revision = state.Revision;
-        RevertCheck check = new(entry, UnchangedSince);
+        RevertCheck check = new(entry, this);
         DiffVisitor add = check.Add;
         long countedKiB = 0;
-        IChangeScan scan = Scan(state.Versions, revision, out long cost);
         bool isAffordable = check.Charge(cost);
         while (isAffordable && !scan.IsOver && scan.VisitBatch(add, KeysPerStep))
         {
@@ -194,7 +214,16 @@ public readonly record struct RevertCommand(
             yield break;
         }
 
-        foreach (object? step in RestoreAll(entry, revision, check))
+        if (state.Rules >= RulesVersion.V20)
+        {
+            // Revision 0 is the empty store, and so is revision 1.
+            string? message = state.Note?.Message;
+            state.Note = scan is RevisionScan undo
+                ? new(message, Undid: UnchangedSince, undo.HasSkipped)
+                : new(message, RevertedTo: Math.Max(1, To));
+        }
+
+        foreach (object? step in RestoreAll(entry, check))
         {
             yield return step;
         }
@@ -203,8 +232,7 @@ public readonly record struct RevertCommand(
     }
 
     /// <summary>Writes a revert that has passed its check.</summary>
-    /// <param name="revision">The store's revision before the revert.</param>
-    private IEnumerable RestoreAll(ApplyContext entry, long revision, RevertCheck check)
+    private IEnumerable RestoreAll(ApplyContext entry, RevertCheck check)
     {
         // Versions stay where they are until the entry ends, so they can be used after the visitor has returned.
         List<(KeyVersion? Target, KeyVersion Current)> changes = [];
@@ -218,7 +246,7 @@ public readonly record struct RevertCommand(
             return true;
         };
 
-        IChangeScan scan = Scan(entry.State.Versions, revision, out _);
+        IChangeScan scan = Scan(entry.State.Versions, entry.State.Past, out _)!;
         while (!scan.IsOver && check.Puts + check.Deletes > 0)
         {
             changes.Clear();

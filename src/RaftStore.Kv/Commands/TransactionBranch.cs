@@ -1,6 +1,7 @@
 using System.Collections;
 using System.Runtime.CompilerServices;
 using RaftStore.Kv.Mvcc;
+using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Commands;
 
@@ -49,7 +50,7 @@ internal sealed class TransactionBranch(TransactionPlan plan)
     internal IEnumerable Choose(
         VersionStore store,
         ChangeId asOf,
-        RevisionBounds readable,
+        HistoryBounds readable,
         CostMeter meter,
         StrongBox<long> maxSeenBytes
     )
@@ -141,16 +142,17 @@ internal sealed class TransactionBranch(TransactionPlan plan)
     /// Evaluates <see cref="KvCompareTarget.UnchangedSince"/>. The scan skips what has not changed and ends at the
     /// first change, so its cost does not follow the size of the range.
     /// </summary>
-    private IEnumerable FindChange(int index, VersionStore store, RevisionBounds readable)
+    private IEnumerable FindChange(int index, VersionStore store, HistoryBounds readable)
     {
         KvCompare compare = plan.Compares[index];
         FailedCompare = index;
-        if (!readable.Allow(compare.Number))
+        KvRange range = compare.Range ?? KvRange.Only(compare.Key);
+        if (readable.Of(range, compare.Number) != RevisionAvailability.Readable)
         {
             yield break;
         }
 
-        DiffScan scan = new(store, compare.Range ?? KvRange.Only(compare.Key), compare.Number, readable.Max);
+        DiffScan scan = new(store, range, compare.Number, readable.Revision);
         while (!scan.IsOver && scan.VisitBatch((_, _) => false, RangeScan.KeysPerStep))
         {
             yield return null;

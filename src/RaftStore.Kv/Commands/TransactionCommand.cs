@@ -204,8 +204,7 @@ internal readonly ref struct TransactionCommand(ReadOnlySpan<byte> encoded) : IC
             }
         }
 
-        RevisionBounds readable = new(state.CompactedRevision, state.Revision);
-        TransactionCost cost = new(state.Versions, ChangeId.Latest, state.Limits, readable, entry.Meter, state);
+        TransactionCost cost = new(state.Versions, ChangeId.Latest, state.Limits, state.Past, entry.Meter, state);
         TransactionBranch chosen = new(plan);
         foreach (object? pause in cost.Check(chosen))
         {

@@ -21,7 +21,7 @@ internal sealed class TransactionCost(
     VersionStore store,
     ChangeId asOf,
     KvLimits limits,
-    RevisionBounds readable,
+    HistoryBounds readable,
     CostMeter meter,
     KvState? state = null
 )
@@ -338,9 +338,12 @@ internal sealed class TransactionCost(
 
     private KvStatus CheckRead(in RangeQuery query)
     {
-        if (query.Revision != 0 && !readable.Allow(query.Revision))
+        if (
+            query.Revision != 0
+            && readable.Of(query.Range, query.Revision, isShared: true) != RevisionAvailability.Readable
+        )
         {
-            return query.Revision > readable.Max ? KvStatus.FutureRevision : KvStatus.AlreadyCompacted;
+            return query.Revision > readable.Revision ? KvStatus.FutureRevision : KvStatus.AlreadyCompacted;
         }
 
         return KvStatus.Done;

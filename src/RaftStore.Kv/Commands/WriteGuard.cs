@@ -1,7 +1,7 @@
 namespace RaftStore.Kv.Commands;
 
 /// <summary>
-/// The idempotency key and the fence of a write. A guard applies to any command, and the command's own conditions still
+/// The idempotency key, the fence and the message of a write. A guard applies to any command, and the command's own conditions still
 /// apply.
 /// </summary>
 /// <param name="OnceKey">The idempotency key, or null; see <see cref="Idempotency"/>.</param>
@@ -13,4 +13,5 @@ namespace RaftStore.Kv.Commands;
 /// null for none. This fence rejects the writes of a former holder that has lost the lock without noticing, for example
 /// during a pause.</param>
 /// <param name="Token">The holder's fencing token.</param>
-public sealed record WriteGuard(string? OnceKey, long Acknowledged, string? Lock, long Token);
+/// <param name="Message">See <see cref="ChangeNote.Message"/>. It needs <see cref="RulesVersion.V20"/>.</param>
+public sealed record WriteGuard(string? OnceKey, long Acknowledged, string? Lock, long Token, string? Message = null);

@@ -66,11 +66,18 @@ public sealed class StateExporter : IDisposable
     /// </summary>
     public IEnumerable<object?> Prepare()
     {
-        long position = _reader.FindFirstChange(_reader.View.Summary.DroppedRevision);
-        while (position < _reader.View.ChangeCount)
+        // The changes are not filtered by key.
+        _reader.View.Demand(KvRange.From(default));
+        HistoryBounds past = _reader.View.Past;
+        IEnumerable<(EventLog, long, long)> logs = past.Retentions.Items.Select(one =>
+            (one.Events, one.DroppedRevision, past.Dropped)
+        );
+        foreach ((EventLog log, long after, long until) in logs.Append((_store.Events, past.Dropped, past.Revision)))
         {
-            position = HashHistory(position);
-            yield return null;
+            for (ChangeId? last = ChangeId.EndOf(after); last is { } id; last = HashHistory(log, after, id, until))
+            {
+                yield return null;
+            }
         }
 
         RangeScan scan = new(_store, KvRange.From(default), AsOf);
@@ -202,25 +209,35 @@ public sealed class StateExporter : IDisposable
     }
 
     /// <summary>Hashes the versions that a batch of changes replaced, and its tombstones.</summary>
-    /// <returns>The position of the next change.</returns>
-    private long HashHistory(long position)
+    /// <param name="after">The log's dropped revision in the view.</param>
+    /// <param name="last">The change after which the batch begins.</param>
+    /// <param name="until">The log's newest revision in the view.</param>
+    /// <returns>The batch's last change; null at the end.</returns>
+    private ChangeId? HashHistory(EventLog log, long after, ChangeId last, long until)
     {
-        using StoreLock.LockScope scope = _store.EnterRead(ChangeId.EndOf(_reader.View.Summary.DroppedRevision));
+        using StoreLock.LockScope scope = _store.EnterRead(ChangeId.EndOf(after), log);
         long endBytes = _history.StoredBytes + BatchBytes;
+        long position = _store.FindEventAfter(last, log: log);
         for (
-            long end = Math.Min(_reader.View.ChangeCount, position + VersionStore.ReadBatch);
+            long end = position + VersionStore.ReadBatch;
             position < end && _history.StoredBytes < endBytes;
             position++
         )
         {
-            KeyVersion change = _store.EventAt(position);
-            _lastChangeMs = change.Stamp.ClusterTimeMs;
+            if (position == log.End || _store[log[position]] is var change && change.ModRevision > until)
+            {
+                return null;
+            }
+
+            last = change.Stamp.Id;
+            _lastChangeMs = Math.Max(_lastChangeMs, change.Stamp.ClusterTimeMs);
             KeyVersion? previous = change.IsTombstone
                 ? _store[change.DeletedAddress]
                 : _store.FindReplaced(change.Key, change.Stamp);
             if (previous is { } replaced)
             {
-                _history.Add(replaced.AsSpan());
+                bool isErased = _reader.View.Past.Retentions.IsErased(change.Key, change.ModRevision);
+                _history.Add(replaced.AsSpan(), VersionTotals.ContentHashIf(isErased));
             }
 
             if (change.IsTombstone)
@@ -229,7 +246,7 @@ public sealed class StateExporter : IDisposable
             }
         }
 
-        return position;
+        return last;
     }
 
     private IEnumerable<object?> Visit(ItemVisitor visitor, bool isReverse)

@@ -178,6 +178,7 @@ public sealed class StateImporter(bool checksOnly) : IDisposable
         }
 
         _totals.Keys++;
+        _state.Notes.AddVersion(modRevision);
         _lastModRevision = Math.Max(_lastModRevision, modRevision);
     }
 
@@ -198,6 +199,12 @@ public sealed class StateImporter(bool checksOnly) : IDisposable
 
         // Without an annex, the state counts as the result of one log entry. In both cases all history is compacted.
         StateSummary summary = exported ?? _state.Summarize() with { AppliedIndex = 1 };
+        foreach (Retention retention in _state.Retained.Current.Items)
+        {
+            retention.DroppedRevision = revision;
+            retention.DroppedMs = _state.Clock.DroppedMs;
+        }
+
         _state.Restore(
             summary with
             {

@@ -1,5 +1,6 @@
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.Reads;
+using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.History;
 
@@ -24,13 +25,18 @@ public sealed record LoggedRevision(
 
 /// <summary>
 /// Reads one page of the revisions that changed a range, newest first, in steps. The page shows only the keys that the
-/// reader may read. Its cost does not depend on the length of the history. Not thread-safe.
+/// reader may read. Not thread-safe.
 /// </summary>
+/// <remarks>
+/// The page walks the events backwards, which is quick if the range has many of them. While it meets other keys'
+/// events, it also searches the index for the range's revisions, which is quick if there are few. Once that search is
+/// complete, the walk visits only those. So a page costs at most about twice the range's own changes.
+/// </remarks>
 public sealed class ChangeLogPage
 {
     /// <summary>
-    /// A page ends at the next revision once it has examined this many changes, even if it is empty. That takes a few
-    /// milliseconds.
+    /// A page ends at the next revision once it has examined this many changes of its range, even if filters leave it
+    /// empty. That takes a few milliseconds.
     /// </summary>
     private const int MaxExamined = 100_000;
 
@@ -41,9 +47,13 @@ public sealed class ChangeLogPage
 
     private const int OverheadBytes = 100;
 
+    /// <summary>How many revisions the search of the index keeps: more than the largest page.</summary>
+    private const int MaxFound = 1024;
+
     private readonly KvReader _reader;
     private readonly RangeSet _keys;
-    private readonly ChangeId _since;
+    private readonly KvRange _range;
+    private readonly long _since;
     private readonly int _maxRevisions;
     private readonly int _maxChanges;
     private readonly List<LoggedRevision> _revisions = [];
@@ -51,11 +61,18 @@ public sealed class ChangeLogPage
     // The positions of the earliest changes seen in the current revision, latest first.
     private readonly Queue<long> _listed = new();
 
-    // Positions in the event log. The page reads backwards from _end to _start; the next change is at _position - 1.
-    private readonly long _start;
-    private readonly long _end;
+    // The search of the index: the scans that are left, the newest revisions found, and whether it left out older ones.
+    private readonly Queue<VersionScan> _scans;
+    private readonly SortedSet<long> _found = [];
+    private bool _hasFoundMore;
+
+    // The walk: the newest revision that is not done, and its log. The next change is at _position - 1.
+    private long _until;
+    private EventLog _log;
     private long _position;
+    private long _examined;
     private long _bytes;
+    private bool _hasMetOthers;
 
     // The revision that is being read, and its counts so far; null between revisions.
     private VersionMetadata? _current;
@@ -73,18 +90,22 @@ public sealed class ChangeLogPage
     public ChangeLogPage(KvReader reader, KvRange range, long since, long until, int maxRevisions, int maxChanges)
     {
         _reader = reader;
-        _keys = new RangeSet(reader.View.ReadableParts(range));
-        _since = ChangeId.EndOf(since);
+        KvRange[] parts = reader.View.ReadableParts(range);
+        _keys = new RangeSet(parts);
+        _scans = new(parts.Select(part => new VersionScan(reader.Store, part, since, until)));
+        _range = range;
+        _since = since;
+        _until = until;
+        _log = reader.Store.Events;
         _maxRevisions = maxRevisions;
         _maxChanges = maxChanges;
-        using StoreLock.LockScope scope = reader.Store.EnterRead(_since);
-        _start = reader.Store.FindEventAfter(_since);
-        _end = reader.Store.FindEventAfter(ChangeId.EndOf(until));
-        _position = _end;
     }
 
     /// <summary>Leaves out the revisions that deleted fewer keys than this.</summary>
     public long MinDeletes { get; init; }
+
+    /// <summary>Leaves out the revisions whose <see cref="History.Author.Name"/> is another; null for none.</summary>
+    public string? Author { get; init; }
 
     /// <summary>The revisions found so far, newest first.</summary>
     public IReadOnlyList<LoggedRevision> Revisions => _revisions;
@@ -97,23 +118,86 @@ public sealed class ChangeLogPage
     /// <exception cref="RevisionCompactedException">The reader has expired.</exception>
     public bool Step()
     {
-        VersionStore store = _reader.Store;
-        using StoreLock.LockScope scope = store.EnterRead(_since);
-        for (int i = 0; i < VersionStore.ReadBatch; i++, _position--)
+        if (_hasMetOthers && _scans.TryPeek(out VersionScan? scan))
         {
-            KeyVersion? change = _position > _start ? store.EventAt(_position - 1) : null;
-            if (change?.ModRevision != _current?.ModRevision)
+            _hasMetOthers = false;
+            using StoreLock.LockScope scope = _reader.Store.EnterRead(ChangeId.EndOf(_since), _range);
+            if (!scan.Step(AddFound))
             {
-                EndRevision(store);
+                _scans.Dequeue();
+            }
+        }
+
+        if (_current is null && _scans.Count == 0)
+        {
+            SortedSet<long> rest = _found.GetViewBetween(0, _until);
+            if (rest.Max == 0)
+            {
+                Next = _hasFoundMore ? _until : null;
+                return false;
             }
 
-            if (change is not { } next || (_current is null && !TryBeginRevision(next)))
+            _until = rest.Max;
+        }
+
+        return _until > _since && Walk();
+    }
+
+    private void AddFound(KeyVersion change)
+    {
+        if (_found.Count == MaxFound && change.ModRevision < _found.Min)
+        {
+            _hasFoundMore = true;
+        }
+        else if (_found.Add(change.ModRevision) && _found.Count > MaxFound)
+        {
+            _hasFoundMore = _found.Remove(_found.Min);
+        }
+    }
+
+    /// <returns>False if the page is full.</returns>
+    private bool Walk()
+    {
+        VersionStore store = _reader.Store;
+        HistoryBounds past = _reader.View.Past;
+        bool isShared = _until > past.Dropped;
+        long end = isShared ? Math.Max(_since, past.Dropped) : _since;
+        _log = isShared ? store.Events : past.RetentionOf(_range)!.Events;
+        using StoreLock.LockScope scope = store.EnterRead(ChangeId.EndOf(end), _log);
+        if (_current is null)
+        {
+            _position = store.FindEventAfter(ChangeId.EndOf(_until), log: _log);
+        }
+
+        for (int i = 0; i < VersionStore.ReadBatch; i++, _position--)
+        {
+            KeyVersion? change = _position > _log.Start ? store[_log[_position - 1]] : null;
+            if (change?.ModRevision != _current?.ModRevision || change is null)
+            {
+                bool hasEnded = _current is not null;
+                EndRevision(store);
+                _until = Math.Max(end, change?.ModRevision ?? end);
+
+                // The next step goes on in the retention's log, or at the next revision that the search has found.
+                if (_until == end || (hasEnded && _scans.Count == 0))
+                {
+                    return true;
+                }
+            }
+
+            KeyVersion next = change!.Value;
+            if (_current is null && !TryBeginRevision(next))
             {
                 return false;
             }
 
-            if (_keys.Contains(next.Key))
+            if (!_keys.Contains(next.Key))
             {
+                _hasMetOthers = true;
+            }
+            else
+            {
+                _examined++;
                 bool isFirstKey = _counts == default;
                 int sharedBytes = isFirstKey ? next.Key.Length : next.Key.CommonPrefixLength(SharedPrefix(store));
                 _shared = (_position - 1, sharedBytes);
@@ -130,12 +214,11 @@ public sealed class ChangeLogPage
         return true;
     }
 
-    private ReadOnlySpan<byte> SharedPrefix(VersionStore store) =>
-        store.EventAt(_shared.Position).Key[.._shared.Length];
+    private ReadOnlySpan<byte> SharedPrefix(VersionStore store) => store[_log[_shared.Position]].Key[.._shared.Length];
 
     private bool TryBeginRevision(KeyVersion change)
     {
-        if (_revisions.Count == _maxRevisions || _bytes >= MaxBytes || _end - _position >= MaxExamined)
+        if (_revisions.Count == _maxRevisions || _bytes >= MaxBytes || _examined >= MaxExamined)
         {
             Next = change.ModRevision;
             return false;
@@ -147,13 +230,18 @@ public sealed class ChangeLogPage
 
     private void EndRevision(VersionStore store)
     {
-        if (_current is { } revision && _counts != default && _counts.Deletes >= MinDeletes)
+        if (
+            _current is { } revision
+            && _counts != default
+            && _counts.Deletes >= MinDeletes
+            && (Author is null || Author == _reader.View.AuthorOf(revision.Attribution).Name)
+        )
         {
             List<LoggedChange> changes = [];
             long startBytes = _bytes;
             foreach (long position in _listed.Reverse().TakeWhile(_ => _bytes - startBytes < MaxBytes))
             {
-                KvItemSpan item = store.EventAt(position).AsSpan();
+                KvItemSpan item = store[_log[position]].AsSpan();
                 changes.Add(new LoggedChange(item.Key.ToArray(), item.Version, item.ValueLength, item.Lease));
                 _bytes += item.Key.Length + OverheadBytes;
             }

@@ -24,7 +24,8 @@ public sealed class RevertPreview
     private long _examinedKeys;
 
     /// <summary>Begins a preview.</summary>
-    /// <param name="command">A command whose target is readable, and whose revision to undo exists.</param>
+    /// <param name="command">A command whose revisions are not in the future.</param>
+    /// <exception cref="RevisionCompactedException">History lacks the command's target.</exception>
     /// <exception cref="Auth.AccessDeniedException">The reader may not read the command's whole range.</exception>
     public RevertPreview(KvReader reader, RevertCommand command)
     {
@@ -36,7 +37,7 @@ public sealed class RevertPreview
         _reader = reader;
         _command = command;
         Revision = reader.View.Revision;
-        _scan = command.Scan(reader.Store, Revision, out long cost);
+        _scan = command.Scan(reader.Store, reader.View.Past, out long cost) ?? throw new RevisionCompactedException(To);
         Cost = cost;
     }
 
@@ -55,6 +56,9 @@ public sealed class RevertPreview
     /// For the undo of a whole revision: its keys, or their common prefix if there are many. Otherwise empty.
     /// </summary>
     public IReadOnlyList<KvRange> RevisionKeys => _revisionKeys;
+
+    /// <summary>For the undo of a whole revision: the longest prefix that its keys share. Otherwise null.</summary>
+    public byte[]? CommonPrefix { get; private set; }
 
     /// <summary>What the command would cost; see <see cref="KvLimits.MaxRequestCost"/>.</summary>
     public long Cost { get; private set; }
@@ -76,7 +80,7 @@ public sealed class RevertPreview
 
     /// <summary>Examines a few hundred keys.</summary>
     /// <returns>False if the preview is complete.</returns>
-    /// <exception cref="RevisionCompactedException">The reader has expired.</exception>
+    /// <exception cref="RevisionCompactedException">The reader has expired, or a key lacks the history.</exception>
     /// <exception cref="Auth.AccessDeniedException">The reader may not read a key of the revision to undo.</exception>
     public bool Step()
     {
@@ -89,21 +93,20 @@ public sealed class RevertPreview
     /// </summary>
     private void AddRevisionKey(ReadOnlySpan<byte> key)
     {
+        if (CommonPrefix is null || !key.StartsWith(CommonPrefix))
+        {
+            CommonPrefix = key[..(CommonPrefix is null ? key.Length : key.CommonPrefixLength(CommonPrefix))].ToArray();
+        }
+
         _examinedKeys++;
         if (_examinedKeys <= MaxRevisionKeys)
         {
             _revisionKeys.Add(KvRange.Only(key.ToArray()));
         }
-        else if (!_revisionKeys[0].Contains(key))
+        else if (_revisionKeys.Count > 1 || !_revisionKeys[0].Contains(key))
         {
-            // Shorten the key to the prefix that it shares with all known keys, or with their earlier prefix.
-            foreach (KvRange known in _revisionKeys)
-            {
-                key = key[..key.CommonPrefixLength(known.Start.Span)];
-            }
-
             _revisionKeys.Clear();
-            _revisionKeys.Add(KvRange.Prefix(key.ToArray()));
+            _revisionKeys.Add(KvRange.Prefix(CommonPrefix));
         }
     }
 
@@ -113,6 +116,11 @@ public sealed class RevertPreview
         {
             _reader.View.DemandOneOfMany(current.Key);
             AddRevisionKey(current.Key);
+        }
+
+        if (!_command.Reaches(_reader.View.Past, current.Key))
+        {
+            throw new RevisionCompactedException(To);
         }
 
         Cost += RevertCheck.CostOf(target, current);

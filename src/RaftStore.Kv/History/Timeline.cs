@@ -1,6 +1,7 @@
 using RaftStore.Kv.Auth;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.Reads;
+using RaftStore.Kv.State;
 using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.History;
@@ -63,51 +64,47 @@ public static class Timeline
     public static long? FirstDatedRevision(this KvView view) =>
         view.Table<ClockView>().History.Periods is [var first, ..] ? first.FirstRevision : null;
 
+    /// <summary>Why a revision was made; null if that is not recorded. Checks no permission.</summary>
+    public static ChangeNote? NoteOf(this KvView view, long revision) =>
+        view.Table<NotesView>().Notes.GetValueOrDefault(revision);
+
+    /// <summary>The revision that undid a whole revision; 0 if none did. Checks no permission.</summary>
+    public static long UndoOf(this KvView view, long revision) =>
+        view.Table<NotesView>().Undos.GetValueOrDefault(revision);
+
     /// <summary>Finds the revision that was the newest at a time. Checks no permission. O(log n).</summary>
     /// <param name="timeMs">Milliseconds since 1970.</param>
+    /// <param name="range">
+    /// The keys that matter. Before the shared history, the result is right only for the keys of their retention.
+    /// </param>
     /// <returns>
     /// The first and the last candidate. They differ if a clock was wrong, or if revisions have no time. Of several
     /// revisions with the same keys and values, the newest is given. A candidate may be compacted.
     /// </returns>
-    public static (long First, long Last) RevisionsAt(this KvReader reader, long timeMs)
+    public static (long First, long Last) RevisionsAt(this KvReader reader, long timeMs, KvRange range = default)
     {
         KvView view = reader.View;
-        VersionStore store = reader.Store;
         ClockView clock = view.Table<ClockView>();
-        long dropped = view.Summary.DroppedRevision;
         ClockBounds bounds = clock.History.Locate(timeMs, view.ClusterTimeMs);
-        using StoreLock.LockScope scope = store.EnterRead(ChangeId.EndOf(dropped));
+        (long dropped, long droppedMs) =
+            view.Past.RetentionOf(range) is { } kept && kept.DroppedRevision < view.Past.Dropped
+                ? (kept.DroppedRevision, kept.DroppedMs)
+                : (view.Past.Dropped, clock.DroppedMs);
 
-        // The last revision before an event of the event log.
-        long RevisionBefore(long position) =>
-            position < view.ChangeCount ? store.EventAt(position).ModRevision - 1 : view.Revision;
+        long RevisionBefore(Func<VersionMetadata, bool> isLater) =>
+            FindChange(reader, range, isLater)?.ModRevision - 1 ?? view.Revision;
 
-        // The newest revision at a cluster time: a binary search for the first later event.
         long Find(long clusterMs)
         {
-            long next = store.FindEventAfter(ChangeId.EndOf(dropped));
-            for (long high = view.ChangeCount; next < high; )
-            {
-                long middle = (next + high) >> 1;
-                if (store.EventAt(middle).Stamp.ClusterTimeMs > clusterMs)
-                {
-                    high = middle;
-                }
-                else
-                {
-                    next = middle + 1;
-                }
-            }
-
             // The state before the newest dropped revision is gone, so such a time gets the lowest possible revision.
             long revision = Math.Clamp(
-                clusterMs < clock.DroppedMs ? 0 : RevisionBefore(next),
+                clusterMs < droppedMs ? 0 : RevisionBefore(change => change.ClusterTimeMs > clusterMs),
                 bounds.MinRevision,
                 bounds.MaxRevision
             );
 
             // A bound may name a revision that later ones equal. Go on to the last before the next change.
-            return revision < dropped ? revision : RevisionBefore(store.FindEventAfter(ChangeId.EndOf(revision)));
+            return revision < dropped ? revision : RevisionBefore(change => change.ModRevision > revision);
         }
 
         return (Find(bounds.MinClusterMs), Find(bounds.MaxClusterMs));
@@ -117,12 +114,9 @@ public static class Timeline
     /// The time of the first change after a readable revision, in milliseconds since 1970; 0 if there is none, or if
     /// its time is unknown.
     /// </summary>
-    public static long TimeAfter(this KvReader reader, long revision)
-    {
-        using StoreLock.LockScope scope = reader.Store.EnterRead(ChangeId.EndOf(revision));
-        long next = reader.Store.FindEventAfter(ChangeId.EndOf(revision));
-        return next < reader.View.ChangeCount ? reader.Store.EventAt(next).Stamp.Attribution.TimeMs : 0;
-    }
+    /// <param name="range">Before the shared history, only the changes of these keys' retention count.</param>
+    public static long TimeAfter(this KvReader reader, long revision, KvRange range = default) =>
+        FindChange(reader, range, change => change.ModRevision > revision)?.Attribution.TimeMs ?? 0;
 
     /// <summary>The parts of a range that a view's account may read, in order.</summary>
     /// <exception cref="AccessDeniedException">The account may read nothing in the range.</exception>
@@ -131,6 +125,38 @@ public static class Timeline
         KvRange[] parts = view.MayRead(range) ? [range] : [.. view.Permissions.Readable.Within(range)];
         view.Demand(parts.Length > 0);
         return parts;
+    }
+
+    /// <summary>Finds the first later change in a range's retention, or else in the shared history.</summary>
+    /// <param name="isLater">If it holds for a change, it must hold for all that follow.</param>
+    private static VersionMetadata? FindChange(KvReader reader, KvRange range, Func<VersionMetadata, bool> isLater)
+    {
+        VersionStore store = reader.Store;
+        HistoryBounds past = reader.View.Past;
+        return (past.RetentionOf(range) is { } kept ? Search(kept.Events, kept.DroppedRevision, past.Dropped) : null)
+            ?? Search(store.Events, past.Dropped, past.Revision);
+
+        VersionMetadata? Search(EventLog log, long after, long until)
+        {
+            using StoreLock.LockScope scope = store.EnterRead(ChangeId.EndOf(after), log);
+            VersionMetadata? first = null;
+            for (long low = log.Start, high = log.End; low < high; )
+            {
+                long middle = (low + high) >> 1;
+                VersionMetadata change = store[log[middle]].Stamp;
+                if (change.ModRevision > after && isLater(change))
+                {
+                    first = change;
+                    high = middle;
+                }
+                else
+                {
+                    low = middle + 1;
+                }
+            }
+
+            return first?.ModRevision <= until ? first : null;
+        }
     }
 
     private static AuthAccount? FindAccount(KvView view, long account) =>

@@ -52,7 +52,7 @@ internal sealed class DiffScan(VersionStore store, KvRange range, ChangeId older
     /// <inheritdoc/>
     public bool VisitBatch(DiffVisitor visitor, int maxKeys = VersionStore.ReadBatch)
     {
-        using StoreLock.LockScope scope = store.EnterRead(OldestRead);
+        using StoreLock.LockScope scope = store.EnterRead(OldestRead, range);
         VersionIndex index = store.Index;
         IndexCursor at = index.Seek(_nextKey is null ? range.Start.Span : _nextKey).Normalized;
         for (long bytes = 0; at.HasSlot; maxKeys--)

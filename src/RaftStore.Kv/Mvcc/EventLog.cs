@@ -7,11 +7,17 @@ namespace RaftStore.Kv.Mvcc;
 /// <remarks>
 /// The log grows in chunks, because doubling an array of millions of events would stall the apply thread.
 /// </remarks>
-internal sealed class EventLog
+/// <param name="range">The keys whose events the log holds; the default for all keys.</param>
+internal sealed class EventLog(KvRange range = default)
 {
     private const int ChunkEvents = 1024;
 
     private readonly List<long[]> _chunks = [];
+
+    internal KvRange Range => range;
+
+    /// <summary>The range cannot be read before this revision, unless another log still has the events.</summary>
+    internal long ReclaimedRevision { get; set; }
 
     /// <summary>The position of the oldest event.</summary>
     internal long Start { get; private set; }
@@ -27,6 +33,9 @@ internal sealed class EventLog
     /// </summary>
     internal ref long this[long position] =>
         ref _chunks[(int)((position / ChunkEvents) - (Start / ChunkEvents))][position % ChunkEvents];
+
+    /// <summary>True if the versions of the log's range at a point in history are in memory.</summary>
+    internal bool Reaches(ChangeId asOf) => !ChangeId.EndOf(ReclaimedRevision).IsAfter(asOf);
 
     internal void Append(long address)
     {

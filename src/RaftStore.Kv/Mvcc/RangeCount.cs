@@ -45,7 +45,7 @@ internal sealed class RangeCount(VersionStore store, KvRange range, ChangeId asO
 
     private void Begin()
     {
-        using StoreLock.LockScope scope = store.EnterRead(asOf);
+        using StoreLock.LockScope scope = store.EnterRead(asOf, range);
         meter.CountSearch();
         if (range.IsOneKey)
         {
@@ -56,7 +56,10 @@ internal sealed class RangeCount(VersionStore store, KvRange range, ChangeId asO
         _countByIndex = store.CountLive(range);
         _countByEvents = _countByIndex;
         _endEvent = store.Events.End;
-        ChangeId now = _endEvent > store.Events.Start ? store.IdAt(store.Events[_endEvent - 1]) : asOf;
+        ChangeId now =
+            _endEvent > store.Events.Start
+                ? store.IdAt(store.Events[_endEvent - 1])
+                : ChangeId.EndOf(store.ReclaimedRevision);
         if (!now.IsAfter(asOf))
         {
             Result = _countByIndex;
@@ -77,7 +80,14 @@ internal sealed class RangeCount(VersionStore store, KvRange range, ChangeId asO
     /// <returns>The count after the last event; otherwise null.</returns>
     private long? UndoEvents()
     {
-        using StoreLock.LockScope scope = store.EnterRead(asOf);
+        using StoreLock.LockScope scope = store.EnterRead(asOf, range);
+        if (!store.Events.Reaches(asOf))
+        {
+            // Only a retention has these changes, so the index gets every turn.
+            _endEvent = long.MaxValue;
+            return null;
+        }
+
         for (long end = Math.Min(_endEvent, _nextEvent + VersionStore.ReadBatch); _nextEvent < end; _nextEvent++)
         {
             meter.Charge(1);

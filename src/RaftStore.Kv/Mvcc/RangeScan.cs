@@ -48,7 +48,7 @@ internal sealed class RangeScan(VersionStore store, KvRange range, ChangeId asOf
     /// <exception cref="RevisionCompactedException">The versions to read have been reclaimed.</exception>
     internal bool VisitBatch(ItemVisitor visitor, int maxKeys = VersionStore.ReadBatch)
     {
-        using StoreLock.LockScope scope = store.EnterRead(asOf);
+        using StoreLock.LockScope scope = store.EnterRead(asOf, range);
         if (!IsOver && _generation != store.Index.Generation)
         {
             _position = FindPosition();

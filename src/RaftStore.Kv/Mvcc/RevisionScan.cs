@@ -23,9 +23,11 @@ internal interface IChangeScan
 /// from before that revision, and its version at <paramref name="newer"/>. The cost follows the revision's size,
 /// whatever else has changed since. Not thread-safe.
 /// </summary>
+/// <param name="log">Has the revision's changes of the range.</param>
 /// <param name="revision">A revision whose predecessor is readable.</param>
 /// <param name="newer">A revision that the store has reached, at or after <paramref name="revision"/>.</param>
-internal sealed class RevisionScan(VersionStore store, KvRange range, long revision, long newer) : IChangeScan
+internal sealed class RevisionScan(VersionStore store, EventLog log, KvRange range, long revision, long newer)
+    : IChangeScan
 {
     private readonly ChangeId _before = ChangeId.EndOf(revision - 1);
     private readonly ChangeId _after = ChangeId.EndOf(revision);
@@ -34,28 +36,36 @@ internal sealed class RevisionScan(VersionStore store, KvRange range, long revis
     /// <inheritdoc/>
     public bool IsOver { get; private set; }
 
+    /// <summary>True if the scan has met a change outside its range.</summary>
+    internal bool HasSkipped { get; private set; }
+
     /// <summary>The number of changes that the scan examines, including those outside its range.</summary>
     internal long CountChanges()
     {
-        using StoreLock.LockScope scope = store.EnterRead(_before);
-        return store.FindEventAfter(_after) - store.FindEventAfter(_before);
+        using StoreLock.LockScope scope = store.EnterRead(_before, log);
+        return store.FindEventAfter(_after, log: log) - store.FindEventAfter(_before, log: log);
     }
 
     /// <inheritdoc/>
     public bool VisitBatch(DiffVisitor visitor, int maxKeys = VersionStore.ReadBatch)
     {
-        using StoreLock.LockScope scope = store.EnterRead(_before);
-        long start = store.FindEventAfter(_before);
-        long count = store.FindEventAfter(_after) - start;
+        using StoreLock.LockScope scope = store.EnterRead(_before, log);
+        long start = store.FindEventAfter(_before, log: log);
+        long count = store.FindEventAfter(_after, log: log) - start;
         long batchEnd = Math.Min(count, _examined + maxKeys);
         for (long bytes = 0; _examined < batchEnd && bytes < IChangeScan.BatchBytes; _examined++)
         {
-            KeyVersion change = store.EventAt(start + _examined);
+            KeyVersion change = store[log[start + _examined]];
             bytes += change.Key.Length;
+            if (!range.Contains(change.Key))
+            {
+                HasSkipped = true;
+                continue;
+            }
 
             // A transaction of etcd's API can delete a key and put it again. The key is visited once, at its last
             // change.
-            if (!range.Contains(change.Key) || store.Find(change.Key, _after)!.Value.Address != change.Address)
+            if (store.Find(change.Key, _after)!.Value.Address != change.Address)
             {
                 continue;
             }

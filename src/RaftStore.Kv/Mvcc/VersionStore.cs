@@ -23,7 +23,8 @@ internal readonly record struct KeyLookupResult(IndexCursor After, KeyVersion? N
 /// One thread writes, holding <see cref="StoreLock.Write"/>. Other threads read a complete revision under
 /// <see cref="EnterRead"/>, and skip newer versions. The memory layout is not replicated, and may differ between nodes.
 /// An <i>event</i> is a version's entry in the log by revision. Dropped versions leave the replicated state, but stay
-/// in memory until they are reclaimed.
+/// in memory until they are reclaimed. An event that a retention takes over gets a second entry, in that retention's
+/// log, which then decides when the event's predecessor is freed (ADR 62).
 /// </remarks>
 internal sealed class VersionStore : IDisposable
 {
@@ -41,6 +42,18 @@ internal sealed class VersionStore : IDisposable
 
     private readonly Arena _arena;
 
+    // The shared log, and then the logs of the retentions.
+    private readonly List<EventLog> _logs;
+
+    // The positions in the shared log of the events that a retention has taken over, in ascending order.
+    private readonly Queue<long> _retained = new();
+
+    // The events that retentions have dropped, in that order. Each has the position of the oldest event that the shared
+    // history had not dropped by then, and the index of the log entry.
+    private readonly Queue<(EventLog Log, long Position, long Index)> _released = new();
+
+    private readonly List<(EventLog Log, long Position)> _moving = [];
+
     // Only a hint: the leaf may have changed since, or left the index, which empties it.
     private IndexCursor _lastSlot = new(new LeafNode(), 0);
 
@@ -49,6 +62,7 @@ internal sealed class VersionStore : IDisposable
     {
         _arena = new Arena(segmentBytes);
         Index = new VersionIndex(_arena);
+        _logs = [Events];
     }
 
     /// <summary>Raised under the write lock with a version's id, its old address and its new address.</summary>
@@ -58,10 +72,17 @@ internal sealed class VersionStore : IDisposable
 
     internal VersionIndex Index { get; }
 
+    /// <summary>The log of the history that all keys share.</summary>
     internal EventLog Events { get; } = new();
 
-    /// <summary>Events up to this revision, and the versions that they replaced, may be freed.</summary>
-    internal long ReclaimedRevision { get; private set; }
+    /// <summary>Shared events up to this revision, and the versions that they replaced, may be freed.</summary>
+    internal long ReclaimedRevision => Events.ReclaimedRevision;
+
+    /// <summary>The dropped notes of the revisions that the shared log still has, for the archive.</summary>
+    internal Dictionary<long, ChangeNote> DroppedNotes { get; } = [];
+
+    /// <summary>What a retention had dropped by this log index may be freed.</summary>
+    internal long ReclaimedIndex { get; private set; }
 
     /// <summary>The approximate resident memory, in bytes.</summary>
     internal long MemoryBytes => _arena.UsedBytes + Index.MemoryBytes + Events.MemoryBytes;
@@ -71,6 +92,11 @@ internal sealed class VersionStore : IDisposable
     /// may read an inexact value.
     /// </summary>
     internal long FreedBytes => Math.Max(0, _arena.UsedBytes - _arena.LiveBytes);
+
+    /// <summary>
+    /// Events are reclaimed in the order in which they were dropped, so that a key always loses its oldest version.
+    /// </summary>
+    private bool IsReleasedNext => _released.Count > 0 && _released.Peek().Position <= Events.Start;
 
     /// <summary>The version at an address.</summary>
     internal KeyVersion this[long address] => new(_arena, address);
@@ -86,16 +112,34 @@ internal sealed class VersionStore : IDisposable
 
     /// <summary>Takes the read lock for a read at the given point in history.</summary>
     /// <exception cref="RevisionCompactedException">The versions to read have been reclaimed.</exception>
-    internal StoreLock.LockScope EnterRead(ChangeId asOf)
+    /// <param name="log">The log whose later events are needed; null for the shared one.</param>
+    internal StoreLock.LockScope EnterRead(ChangeId asOf, EventLog? log = null)
     {
         StoreLock.LockScope scope = Lock.Read();
-        if (ChangeId.EndOf(ReclaimedRevision).IsAfter(asOf))
+        if (!(log ?? Events).Reaches(asOf))
         {
             scope.Dispose();
             throw new RevisionCompactedException(asOf.Revision);
         }
 
         return scope;
+    }
+
+    /// <summary>Takes the read lock for a read of a range's versions, which any log may have kept.</summary>
+    /// <exception cref="RevisionCompactedException">The versions to read have been reclaimed.</exception>
+    internal StoreLock.LockScope EnterRead(ChangeId asOf, scoped in KvRange range)
+    {
+        StoreLock.LockScope scope = Lock.Read();
+        foreach (EventLog log in _logs)
+        {
+            if (log.Reaches(asOf) && (log == Events || log.Range.Contains(range)))
+            {
+                return scope;
+            }
+        }
+
+        scope.Dispose();
+        throw new RevisionCompactedException(asOf.Revision);
     }
 
     /// <summary>Looks up a key before a write.</summary>
@@ -181,14 +225,16 @@ internal sealed class VersionStore : IDisposable
     /// <summary>The position of the first event after the given change.</summary>
     /// <param name="key">Among events with the same <paramref name="id"/>, the search returns the first whose key is
     /// greater than this key. Pass an empty key to skip all events with the given id.</param>
-    internal long FindEventAfter(ChangeId id, ReadOnlySpan<byte> key = default)
+    /// <param name="log">Null for the shared log.</param>
+    internal long FindEventAfter(ChangeId id, ReadOnlySpan<byte> key = default, EventLog? log = null)
     {
-        long low = Events.Start;
-        for (long high = Events.End; low < high; )
+        log ??= Events;
+        long low = log.Start;
+        for (long high = log.End; low < high; )
         {
             // Watches look for one of the latest events, so the first probe is near the end.
-            long middle = Math.Max((low + high) >> 1, high == Events.End ? high - RecentEvents : low);
-            KeyVersion found = EventAt(middle);
+            long middle = Math.Max((low + high) >> 1, high == log.End ? high - RecentEvents : low);
+            KeyVersion found = this[log[middle]];
             int order = found.Stamp.Id.CompareTo(id);
             if (order > 0 || (order == 0 && !key.IsEmpty && found.Key.SequenceCompareTo(key) > 0))
             {
@@ -275,7 +321,7 @@ internal sealed class VersionStore : IDisposable
     internal bool EndLoading(long droppedRevision, EventCounts history)
     {
         const long NoAddress = -1;
-        ReclaimedRevision = droppedRevision;
+        Events.ReclaimedRevision = droppedRevision;
         long eventCount = history.Accumulate();
         while (Events.End < eventCount)
         {
@@ -310,20 +356,62 @@ internal sealed class VersionStore : IDisposable
         return true;
     }
 
-    /// <summary>True if the event log has an event that is older than the given revision.</summary>
-    internal bool HasEventsBefore(long revision) =>
-        Events.Start < Events.End && IdAt(Events[Events.Start]).Revision < revision;
+    /// <summary>Creates the log of a retention, which will take over a range's events after a revision.</summary>
+    internal EventLog AddLog(KvRange range, long after)
+    {
+        _logs.Add(new EventLog(range) { ReclaimedRevision = after });
+        return _logs[^1];
+    }
+
+    /// <summary>Hands the shared event at a position over to a retention's log.</summary>
+    internal void Retain(long position, EventLog log)
+    {
+        log.Append(Events[position]);
+        _retained.Enqueue(position);
+    }
+
+    /// <summary>Gives up the next event of a retention's log. After the last one, this gives up the log.</summary>
+    /// <param name="position">The oldest event that the shared history has not dropped.</param>
+    /// <param name="index">The current log entry. Readers of earlier ones still need the event.</param>
+    internal void Release(EventLog log, long position, long index) => _released.Enqueue((log, position, index));
+
+    /// <summary>True if <see cref="ReclaimOldestEvent"/> would free nothing that readers need.</summary>
+    /// <param name="revision">The oldest revision whose shared events are needed.</param>
+    /// <param name="index">The oldest log index whose retained events are needed.</param>
+    internal bool CanReclaim(long revision, long index) =>
+        IsReleasedNext
+            ? _released.Peek().Index <= index
+            : Events.Start < Events.End && IdAt(Events[Events.Start]).Revision < revision;
 
     /// <summary>
-    /// Removes the oldest event, and frees the version that it replaced. If the event is a deletion, its tombstone is
-    /// freed too.
+    /// Removes the event that was dropped first. Unless a retention has taken it over, frees the version that it
+    /// replaced, and the tombstone of a deletion.
     /// </summary>
     internal void ReclaimOldestEvent()
     {
-        KeyVersion oldest = EventAt(Events.Start);
-        Events.RemoveFirst();
-        ReclaimedRevision = oldest.ModRevision;
-        if (oldest.IsTombstone)
+        EventLog log = Events;
+        if (IsReleasedNext)
+        {
+            (log, _, ReclaimedIndex) = _released.Dequeue();
+        }
+
+        if (log.Start == log.End)
+        {
+            log.ReclaimedRevision = long.MaxValue;
+            _logs.Remove(log);
+            return;
+        }
+
+        bool isRetained = log == Events && _retained.TryPeek(out long position) && position == log.Start;
+        KeyVersion oldest = this[log[log.Start]];
+        log.RemoveFirst();
+        log.ReclaimedRevision = oldest.ModRevision;
+        DroppedNotes.Remove(oldest.ModRevision);
+        if (isRetained)
+        {
+            _retained.Dequeue();
+        }
+        else if (oldest.IsTombstone)
         {
             KeyVersion deleted = this[oldest.DeletedAddress];
             Remove(SlotOf(oldest));
@@ -346,14 +434,24 @@ internal sealed class VersionStore : IDisposable
         KeyVersion version = this[_arena.NextToMove()];
         IndexCursor at = SlotOf(version);
 
-        // The version's event, if it still has one. Search before the move, which frees the old record.
-        long position =
-            version.ModRevision < ReclaimedRevision ? -1 : FindEventAfter(version.Stamp.Id, version.Key) - 1;
+        // The version's events, if it still has any. Search before the move, which frees the old record.
+        _moving.Clear();
+        foreach (EventLog log in _logs)
+        {
+            if (version.ModRevision >= log.ReclaimedRevision && log.Range.Contains(version.Key))
+            {
+                _moving.Add((log, FindEventAfter(version.Stamp.Id, version.Key, log) - 1));
+            }
+        }
+
         long address = _arena.Move(version.Address);
         VersionIndex.Replace(at, new IndexSlot(address, at.Slot.State));
-        if (position >= Events.Start && Events[position] == version.Address)
+        foreach ((EventLog log, long position) in _moving)
         {
-            Events[position] = address;
+            if (position >= log.Start && log[position] == version.Address)
+            {
+                log[position] = address;
+            }
         }
 
         // A tombstone holds the address of the version that it deletes.
@@ -369,7 +467,7 @@ internal sealed class VersionStore : IDisposable
     public void Dispose()
     {
         using StoreLock.LockScope scope = Lock.Write();
-        ReclaimedRevision = long.MaxValue;
+        _logs.ForEach(log => log.ReclaimedRevision = long.MaxValue);
         _arena.Dispose();
     }
 

@@ -70,8 +70,15 @@ public sealed class KvReader : IDisposable
     private CostMeter? _meter;
     private bool _isDisposed;
 
-    internal KvReader(KvView view, ReaderKind kind, long firstChange, ReaderRegistry.Stripe stripe)
+    internal KvReader(
+        KvView view,
+        ReaderKind kind,
+        long firstChange,
+        ReaderRegistry.Stripe stripe,
+        bool listsOnlyChanges = false
+    )
     {
+        PinnedIndex = listsOnlyChanges ? long.MaxValue : view.AppliedIndex;
         View = view;
         Kind = kind;
         FirstChange = firstChange;
@@ -97,6 +104,9 @@ public sealed class KvReader : IDisposable
     /// True if this reader pinned memory that was needed at the last check. It has until the next check to finish.
     /// </summary>
     internal bool IsMarkedForExpiry { get; set; }
+
+    /// <summary>The reader pins what retentions had kept at this log index.</summary>
+    internal long PinnedIndex { get; }
 
     internal ReaderRegistry.Stripe Stripe { get; }
 
@@ -148,14 +158,14 @@ public sealed class KvReader : IDisposable
     /// deleted key's last value, read the key at the returned revision minus 1.
     /// </summary>
     /// <returns>
-    /// 0 if the key exists at that revision, never existed, or was deleted at or before the compacted revision.
+    /// 0 if the key exists at that revision, never existed, or was deleted at or before its oldest readable revision.
     /// </returns>
     public long DeletedRevision(ReadOnlySpan<byte> key, long revision)
     {
         using StoreLock.LockScope scope = Enter(key, revision);
         return
             Store.Find(key, ChangeId.EndOf(revision)) is { IsTombstone: true } end
-            && end.ModRevision > View.CompactedRevision
+            && end.ModRevision > View.Past.Oldest(KvRange.Only(key.ToArray()))
             ? end.ModRevision
             : 0;
     }
@@ -170,13 +180,16 @@ public sealed class KvReader : IDisposable
         View.Demand(query.Range);
 
         // Only a deferred query has a last ordinal, and it may read a compacted revision. Revision 0 is the latest.
-        if (query.LastOrdinal is null)
+        if (query is { LastOrdinal: null, Revision: not 0 })
         {
-            CheckRevision(query.Revision == 0 ? View.Revision : query.Revision);
+            CheckRevision(query.Range, query.Revision);
         }
 
-        // Only a deferred query can get here with a revision that this view does not have.
-        if (query.Revision > View.Revision)
+        // A deferred query may see the versions that its own revision replaced.
+        if (
+            query.LastOrdinal is not null
+            && (query.Revision > View.Revision || query.Revision <= View.Past.ErasedBefore(query.Range))
+        )
         {
             throw new RevisionCompactedException(query.Revision);
         }
@@ -291,7 +304,8 @@ public sealed class KvReader : IDisposable
     /// made after <paramref name="revision"/>. The new reader cannot list changes older than this reader's
     /// <see cref="FirstChange"/>.
     /// </summary>
-    public KvReader KeepChangesAfter(long revision) => new(View, Kind, Math.Max(FirstChange, revision + 1), Stripe);
+    public KvReader KeepChangesAfter(long revision) =>
+        new(View, Kind, Math.Max(FirstChange, revision + 1), Stripe, listsOnlyChanges: true);
 
     /// <summary>
     /// Writes the whole state with its history for a backup, without checking permissions. No value is compressed, so
@@ -362,17 +376,23 @@ public sealed class KvReader : IDisposable
     private StoreLock.LockScope Enter(scoped ReadOnlySpan<byte> key, long revision)
     {
         View.Demand(key);
-        CheckRevision(revision);
-        return Store.EnterRead(ChangeId.EndOf(revision));
+        if (revision == View.Revision)
+        {
+            return Store.EnterRead(ChangeId.EndOf(revision));
+        }
+
+        KvRange range = KvRange.Only(key.ToArray());
+        CheckRevision(range, revision);
+        return Store.EnterRead(ChangeId.EndOf(revision), range);
     }
 
-    private void CheckRevision(long revision)
+    private void CheckRevision(KvRange range, long revision)
     {
-        if (View.ReadabilityOf(revision) != RevisionAvailability.Readable)
+        if (View.Past.Of(range, revision) != RevisionAvailability.Readable)
         {
             throw new ArgumentOutOfRangeException(
                 nameof(revision),
-                $"Revision {revision} cannot be read: only {View.CompactedRevision} to {View.Revision} can."
+                $"Revision {revision} cannot be read: only {View.Past.Oldest(range)} to {View.Revision} can."
             );
         }
     }

@@ -24,7 +24,8 @@ public sealed class KvView
         KeyCount = state.Totals.LiveKeys;
         Locks = state.Locks;
         UsedBytes = state.UsedBytes;
-        UncompressedBytes = UsedBytes - state.Totals.ChargedBytes + state.Totals.StoredBytes;
+        long unusedBytes = state.Retained.ReservedBytes - state.Retained.VersionBytes;
+        UncompressedBytes = UsedBytes - unusedBytes - state.Totals.ChargedBytes + state.Totals.StoredBytes;
         LiveBytes = state.LiveBytes;
         HistoryBytes = state.HistoryBytes;
         HasDroppedRevision = state.HasDroppedRevision;
@@ -36,8 +37,11 @@ public sealed class KvView
     /// <summary>The revision of the store.</summary>
     public long Revision => Summary.Revision;
 
-    /// <summary>The oldest readable revision.</summary>
+    /// <summary>The oldest revision of the shared history.</summary>
     public long CompactedRevision => Summary.CompactedRevision;
+
+    /// <summary>Which revisions of which keys can be read.</summary>
+    public HistoryBounds Past => new(Summary.DroppedRevision, CompactedRevision, Revision, Table<RetentionsView>());
 
     /// <summary>The revision to compact at in order to drop the older half of the readable revisions.</summary>
     public long MiddleRevision => Revision - ((Revision - CompactedRevision) / 2);
@@ -89,12 +93,13 @@ public sealed class KvView
     public long StoredBytes => Summary.StoredBytes;
 
     /// <summary>
-    /// The bytes that count towards the quota: current and old keys and values, leases, locks and remembered results.
+    /// The bytes that count towards the quota: current and old keys and values, leases, locks, remembered results
+    /// and the whole size of each retention.
     /// </summary>
     /// <remarks>A compressed value counts what it takes in memory, but at least a quarter of its length.</remarks>
     public long UsedBytes { get; }
 
-    /// <summary><see cref="UsedBytes"/> with every value at its full length. A backup is about this long.</summary>
+    /// <summary>What is stored, with every value at its full length. A backup is about this long.</summary>
     public long UncompressedBytes { get; }
 
     /// <summary>
@@ -229,20 +234,15 @@ public sealed class KvView
     /// </summary>
     public bool Hides(KvRange range) => !Permissions.Readable.Contains(range);
 
+    /// <summary>Like <see cref="Hides"/>, but true only if no key of the range may be read.</summary>
+    public bool HidesAll(KvRange range) => !Permissions.Readable.Within(range).Any();
+
     /// <summary>One of the tables, such as the settings, as of <see cref="AppliedIndex"/>.</summary>
     public TView Table<TView>()
         where TView : TableView => Summary.Tables.Get<TView>();
 
-    /// <summary>Whether a revision can be read through this view.</summary>
-    public RevisionAvailability ReadabilityOf(long revision)
-    {
-        if (revision < CompactedRevision)
-        {
-            return RevisionAvailability.Compacted;
-        }
-
-        return revision > Revision ? RevisionAvailability.Future : RevisionAvailability.Readable;
-    }
+    /// <summary>Like <see cref="WatchableRevision"/>, but also after the erasures that touch a range.</summary>
+    public long WatchableRevisionOf(KvRange range) => Math.Max(WatchableRevision, Past.ErasedBefore(range) + 1);
 
     /// <exception cref="AccessDeniedException"><paramref name="isAllowed"/> is false.</exception>
     internal void Demand(bool isAllowed)

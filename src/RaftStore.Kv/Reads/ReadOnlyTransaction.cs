@@ -34,13 +34,7 @@ public sealed class ReadOnlyTransaction
     {
         _result = new KvResult(KvStatus.Done, view.Revision);
         ChangeId asOf = ChangeId.EndOf(view.Revision);
-        TransactionCost cost = new(
-            store,
-            asOf,
-            view.Limits,
-            new RevisionBounds(view.CompactedRevision, view.Revision),
-            _meter
-        );
+        TransactionCost cost = new(store, asOf, view.Limits, view.Past, _meter);
         TransactionBranch chosen = new(plan);
         foreach (object? pause in cost.Check(chosen))
         {

@@ -45,9 +45,9 @@ internal sealed class ReaderRegistry
     }
 
     /// <summary>
-    /// Returns the minimum of <paramref name="revision"/> and the oldest revision that any open reader needs.
+    /// Lowers a revision and a log index to the oldest ones that any open reader needs.
     /// </summary>
-    internal long OldestNeeded(long revision)
+    internal (long Revision, long Index) OldestNeeded(long revision, long index = 0)
     {
         foreach (Stripe stripe in _stripes)
         {
@@ -55,10 +55,11 @@ internal sealed class ReaderRegistry
             foreach (KvReader reader in stripe.Open)
             {
                 revision = Math.Min(revision, reader.FirstChange);
+                index = Math.Min(index, reader.PinnedIndex);
             }
         }
 
-        return revision;
+        return (revision, index);
     }
 
     /// <inheritdoc cref="Store.KvStore.CheckReaders"/>
@@ -70,7 +71,7 @@ internal sealed class ReaderRegistry
     {
         // Versions are freed in order, so expiring a young reader gains little. Taking half of the revisions at a time
         // bounds the number of checks.
-        long middle = firstChange - ((firstChange - OldestNeeded(firstChange)) / 2);
+        long middle = firstChange - ((firstChange - OldestNeeded(firstChange).Revision) / 2);
         foreach (Stripe stripe in _stripes)
         {
             using Lock.Scope scope = stripe.Gate.EnterScope();
@@ -113,7 +114,7 @@ internal sealed class ReaderRegistry
 
     private void FreeIfIdle()
     {
-        if (Volatile.Read(ref _whenIdle) is not null && OldestNeeded(long.MaxValue) == long.MaxValue)
+        if (Volatile.Read(ref _whenIdle) is not null && OldestNeeded(long.MaxValue).Revision == long.MaxValue)
         {
             Interlocked.Exchange(ref _whenIdle, null)?.Invoke();
         }

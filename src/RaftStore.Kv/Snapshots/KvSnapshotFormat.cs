@@ -50,13 +50,14 @@ namespace RaftStore.Kv.Snapshots;
 ///  24  i64  lease
 ///  32  i64  cluster time of the entry that made it, ms
 ///  40  u32  bytes of the value as it is stored; bit 31 is set if an attribution follows,
-///           and bit 30 if the value is compressed
+///           bit 30 if the value is compressed, and bit 29 if it is erased: zeros, after a block's length
 ///  44  i32  ordinal: the number of earlier changes in the same revision
 ///  48  the attribution, if there is one: i64 time of day, i64 account
 ///      the value; a compressed one is a block of StoredValue
 /// </code>
 /// The snapshot ends with the last key. The event log consists of the versions that are newer than the dropped
-/// revision. Each one's position in it is its ordinal plus the number of changes in the earlier revisions.
+/// revision. Each one's position in it is its ordinal plus the number of changes in the earlier revisions. A key with a
+/// retention also has the versions after that retention's dropped revision.
 /// </remarks>
 internal static class KvSnapshotFormat
 {
@@ -75,6 +76,8 @@ internal static class KvSnapshotFormat
     private const uint AttributedFlag = 1U << 31;
 
     private const uint CompressedFlag = 1U << 30;
+
+    private const uint ErasedFlag = 1U << 29;
 
     private static ReadOnlySpan<byte> Magic => "RSKVSNAP"u8;
 
@@ -102,6 +105,10 @@ internal static class KvSnapshotFormat
     /// <summary>True if the value that follows this version header is compressed.</summary>
     internal static bool IsCompressed(ReadOnlySpan<byte> source) =>
         (BinaryPrimitives.ReadUInt32LittleEndian(source[ValueBytesAt..]) & CompressedFlag) != 0;
+
+    /// <summary>True if the value that follows this version header is erased, and must not be decoded.</summary>
+    internal static bool IsErased(ReadOnlySpan<byte> source) =>
+        (BinaryPrimitives.ReadUInt32LittleEndian(source[ValueBytesAt..]) & ErasedFlag) != 0;
 
     internal static void WriteHeader(Span<byte> target, StateSummary summary, int tables)
     {
@@ -197,13 +204,14 @@ internal static class KvSnapshotFormat
         return summary;
     }
 
-    internal static void WriteVersionHeader(Span<byte> target, in KvItemSpan version)
+    internal static void WriteVersionHeader(Span<byte> target, in KvItemSpan version, bool isErased = false)
     {
         VersionMetadata stamp = version.Stamp;
         target.WriteFields(stamp.CreateRevision, stamp.ModRevision, stamp.Version, stamp.Lease, stamp.ClusterTimeMs);
         StoredValue value = version.StoredValue;
         uint flags = stamp.Attribution.IsKnown ? AttributedFlag : 0;
         flags |= value.IsCompressed ? CompressedFlag : 0;
+        flags |= isErased ? ErasedFlag : 0;
         BinaryPrimitives.WriteUInt32LittleEndian(target[ValueBytesAt..], (uint)value.Bytes.Length | flags);
         BinaryPrimitives.WriteInt32LittleEndian(target[OrdinalAt..], stamp.Ordinal);
         if (stamp.Attribution.IsKnown)
@@ -227,7 +235,8 @@ internal static class KvSnapshotFormat
                 : default
         );
         uint claimedBytes =
-            BinaryPrimitives.ReadUInt32LittleEndian(source[ValueBytesAt..]) & ~(AttributedFlag | CompressedFlag);
+            BinaryPrimitives.ReadUInt32LittleEndian(source[ValueBytesAt..])
+            & ~(AttributedFlag | CompressedFlag | ErasedFlag);
 
         bool isValid =
             claimedBytes <= HardLimits.MaxValueBytes

@@ -308,6 +308,7 @@ public sealed class KvSnapshotLoader
         VersionMetadata previous = _stamp;
         _stamp = KvSnapshotFormat.ReadVersionHeader(_headerBuffer, out int valueBytes);
         CheckFollows(previous);
+        _state!.Notes.AddVersion(_stamp.ModRevision);
         if (_stamp.ModRevision > _header!.DroppedRevision && Mode != SnapshotLoadMode.Check)
         {
             _history.Add(_stamp.ModRevision);
@@ -321,13 +322,20 @@ public sealed class KvSnapshotLoader
 
         _versionsLeft--;
         bool isCompressed = KvSnapshotFormat.IsCompressed(_headerBuffer);
-        _parts!.Current.Add(_key.AsSpan(0, _keyBytes), _stamp, valueBytes, isCompressed, isNewest: _versionsLeft == 0);
+        _parts!.Current.Add(
+            _key.AsSpan(0, _keyBytes),
+            _stamp,
+            valueBytes,
+            isCompressed,
+            KvSnapshotFormat.IsErased(_headerBuffer),
+            isNewest: _versionsLeft == 0
+        );
         Expect(SnapshotSection.Value, target: [], valueBytes);
     }
 
     /// <summary>
     /// A version that is still in history must be preceded in the snapshot by the version that it replaced. Only a
-    /// key's oldest version may be at or below the header's dropped revision.
+    /// key's oldest version may be at or below its dropped revision.
     /// </summary>
     /// <param name="previous">The key's previous version; the default if there is none.</param>
     private void CheckFollows(in VersionMetadata previous)
@@ -336,7 +344,8 @@ public sealed class KvSnapshotLoader
         bool keyWasAbsent = previous.Version == 0;
         bool isOldest = previous.ModRevision == 0;
         bool follows =
-            _stamp.ModRevision > _header!.DroppedRevision
+            _stamp.ModRevision
+            > _state!.Retained.Current.DroppedRevisionOf(_key.AsSpan(0, _keyBytes), _header!.DroppedRevision)
                 ? createsKey == keyWasAbsent
                 : isOldest && !_stamp.IsTombstone;
         if (

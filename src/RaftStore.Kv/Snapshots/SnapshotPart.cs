@@ -38,6 +38,7 @@ internal sealed class SnapshotPart(int capacityBytes) : IDisposable
         in VersionMetadata stamp,
         int valueBytes,
         bool isCompressed,
+        bool isErased,
         bool isNewest
     )
     {
@@ -52,7 +53,10 @@ internal sealed class SnapshotPart(int capacityBytes) : IDisposable
             _buffer = larger;
         }
 
-        MemoryMarshal.Write(_buffer.Bytes[start..], new Entry(stamp, key.Length, valueBytes, isCompressed, isNewest));
+        MemoryMarshal.Write(
+            _buffer.Bytes[start..],
+            new Entry(stamp, key.Length, valueBytes, isCompressed, isErased, isNewest)
+        );
         key.CopyTo(_buffer.Bytes[(start + EntryBytes)..]);
     }
 
@@ -81,7 +85,10 @@ internal sealed class SnapshotPart(int capacityBytes) : IDisposable
                 entry.IsCompressed
             );
             rest = rest[(EntryBytes + keyAndValueBytes)..];
-            if (!item.StoredValue.HasValidLength || item.HashKeyAndValue() is not { } contentHash)
+            if (
+                !item.StoredValue.HasValidLength
+                || (VersionTotals.ContentHashIf(entry.IsErased) ?? item.HashKeyAndValue()) is not { } contentHash
+            )
             {
                 throw new FormatException(
                     $"The snapshot holds an invalid compressed value at revision {item.ModRevision}."
@@ -133,6 +140,7 @@ internal sealed class SnapshotPart(int capacityBytes) : IDisposable
         int KeyBytes,
         int ValueBytes,
         bool IsCompressed,
+        bool IsErased,
         bool IsNewest
     );
 }

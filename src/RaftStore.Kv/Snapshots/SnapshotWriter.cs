@@ -33,6 +33,7 @@ internal sealed class SnapshotWriter(
     private readonly ArrayBufferWriter<byte> _batch = new(2 * BatchBytes);
     private readonly ChangeId _dropped = ChangeId.EndOf(summary.DroppedRevision);
     private readonly ChangeId _last = ChangeId.EndOf(summary.Revision);
+    private readonly RetentionsView _retentions = summary.Tables.Get<RetentionsView>();
     private VersionTotals _totals;
     private long _writtenBytes;
     private long _bytesSavedByCompression;
@@ -121,6 +122,12 @@ internal sealed class SnapshotWriter(
     private bool CopyBatch()
     {
         using StoreLock.LockScope scope = store.EnterRead(_dropped);
+        if (store.ReclaimedIndex > summary.AppliedIndex)
+        {
+            // The reader has expired, and a retention's versions were freed.
+            throw new RevisionCompactedException(summary.DroppedRevision);
+        }
+
         IndexCursor at = store.Index.Seek(_key, _after).Normalized;
         long endBytes = _totals.StoredBytes + BatchBytes;
         for (int i = 0; at.HasSlot; i++)
@@ -142,7 +149,11 @@ internal sealed class SnapshotWriter(
 
             if (_versionsLeft > 0)
             {
-                Copy(version.AsSpan());
+                bool isErased =
+                    _versionsLeft > 1
+                    && !version.IsTombstone
+                    && _retentions.IsErased(version.Key, store.IdAt(at.Next.Slot.Address).Revision);
+                Copy(version.AsSpan(), isErased);
 
                 // After the key's last version in the snapshot, skip those that were written later.
                 at =
@@ -178,7 +189,11 @@ internal sealed class SnapshotWriter(
         _versionsLeft = oldest.Stamp.Id.IsAfter(_last) ? 0 : 1;
         if (at.Slot.State == VersionState.Superseded)
         {
-            at = store.Index.SeekFrom(at, key, _dropped);
+            at = store.Index.SeekFrom(
+                at,
+                key,
+                ChangeId.EndOf(_retentions.DroppedRevisionOf(key, summary.DroppedRevision))
+            );
             IndexCursor end = store.Index.SeekFrom(at, key, _last);
 
             // Step back to the version that was live when the retained history began.
@@ -204,9 +219,20 @@ internal sealed class SnapshotWriter(
         return at;
     }
 
-    private void Copy(in KvItemSpan version)
+    private void Copy(in KvItemSpan version, bool isErased)
     {
         _versionsLeft--;
+        if (isErased)
+        {
+            // The value keeps its sizes, which are replicated state. A block begins with the value's length.
+            bool isBlock = keepsCompression && version.StoredValue.IsCompressed;
+            ReadOnlySpan<byte> block = version.StoredValue.Bytes;
+            byte[] blank = isBlock ? [.. version.Key, .. block[..sizeof(int)]] : version.Key.ToArray();
+            Array.Resize(ref blank, isBlock ? version.Key.Length + block.Length : version.Length);
+            Write(new KvItemSpan(blank, version.Key.Length, version.Stamp, isBlock), isErased);
+            return;
+        }
+
         if (keepsCompression || !version.StoredValue.IsCompressed)
         {
             Write(version);
@@ -218,13 +244,13 @@ internal sealed class SnapshotWriter(
         ArrayPool<byte>.Shared.Return(buffer);
     }
 
-    private void Write(in KvItemSpan version)
+    private void Write(in KvItemSpan version, bool isErased = false)
     {
-        _totals.Add(version);
+        _totals.Add(version, VersionTotals.ContentHashIf(isErased));
         ReadOnlySpan<byte> value = version.StoredValue.Bytes;
         int headerBytes = KvSnapshotFormat.HeaderBytesOf(version.Stamp);
         Span<byte> record = _batch.GetSpan(headerBytes + value.Length);
-        KvSnapshotFormat.WriteVersionHeader(record, version);
+        KvSnapshotFormat.WriteVersionHeader(record, version, isErased);
         value.CopyTo(record[headerBytes..]);
         _batch.Advance(headerBytes + value.Length);
         _bytesSavedByCompression += version.ValueLength - value.Length;

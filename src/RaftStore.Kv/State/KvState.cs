@@ -15,6 +15,10 @@ namespace RaftStore.Kv.State;
 /// reclaims the memory of the removed versions (<see cref="Store.KvStore.Reclaim"/>). The replicated state must not
 /// depend on when a node reclaims memory.
 /// <para>
+/// That is the shared history. If a key has a retention, <see cref="RetainedHistory"/> takes over its events instead,
+/// and drops them later.
+/// </para>
+/// <para>
 /// A compaction request only advances the compacted revision. Revisions that are compacted but not yet dropped are
 /// called the backlog. Compacted revisions are unreadable, but until they are dropped they still count towards the
 /// state's hash and size.
@@ -64,9 +68,6 @@ internal sealed class KvState
 
     private VersionTotals _totals;
 
-    // The position of the oldest event that is not dropped.
-    private long _oldestEvent;
-
     // The total size of the versions that were overwritten or deleted at DroppedRevision.
     private long _droppedBytes;
 
@@ -100,6 +101,8 @@ internal sealed class KvState
         Quotas = Tables.Get<QuotaTable>();
         Clock = Tables.Get<ClockTable>();
         DroppedDeletions = Tables.Get<DroppedDeletionTable>();
+        Notes = Tables.Get<NoteTable>();
+        Retained = new RetainedHistory(this);
         _settings.Limits = limits;
         _rules.Version = RulesVersion.Latest;
     }
@@ -136,6 +139,22 @@ internal sealed class KvState
 
     /// <summary>The time and the author that the current entry's changes get.</summary>
     internal Attribution Attribution { get; set; }
+
+    /// <summary>The note that the current entry's revision gets; null for none.</summary>
+    internal ChangeNote? Note { get; set; }
+
+    internal NoteTable Notes { get; }
+
+    internal RetainedHistory Retained { get; }
+
+    /// <summary>Which revisions can be read.</summary>
+    internal HistoryBounds Past => new(DroppedRevision, CompactedRevision, Revision, Retained.Current);
+
+    /// <summary>The position of the oldest shared event that is not dropped.</summary>
+    internal long OldestPosition { get; private set; }
+
+    /// <summary>True if the current entry may drop more history than it must.</summary>
+    internal bool HasBudget => _budgetParts > 0;
 
     /// <summary>The active settings; only an entry changes them.</summary>
     internal KvLimits Limits
@@ -203,22 +222,29 @@ internal sealed class KvState
     /// <summary>The total size, count and hash of all key versions.</summary>
     internal ref readonly VersionTotals Totals => ref _totals;
 
-    /// <summary>The size of old versions and tombstones, which <see cref="KvLimits.MaxHistoryBytes"/> limits.</summary>
-    internal long HistoryBytes => _totals.HistoryCost;
+    /// <summary>The size of the shared history, which <see cref="KvLimits.MaxHistoryBytes"/> limits.</summary>
+    internal long HistoryBytes => _totals.HistoryCost - Retained.VersionBytes;
 
     /// <summary>The bytes charged to the quota: keys, values, history and tables.</summary>
     internal long UsedBytes => LiveBytes + HistoryBytes;
 
     /// <summary>
     /// The part of <see cref="UsedBytes"/> that the store cannot free when a put needs space. History is not counted as
-    /// live bytes, because the store can drop history to make room.
+    /// live bytes, because the store can drop history to make room. The whole size of each retention is.
     /// </summary>
     internal long LiveBytes =>
-        Tables.StoredBytes + _totals.LiveCost + Leases.ExtraBytes + Locks.MemoryBytes + Results.ExtraBytes;
+        Tables.StoredBytes
+        + _totals.LiveCost
+        + Leases.ExtraBytes
+        + Locks.MemoryBytes
+        + Results.ExtraBytes
+        + Retained.ReservedBytes;
+
+    /// <summary>The part of the quota that is unused, or holds shared history; negative above the quota.</summary>
+    internal long FreeBytes => Limits.EffectiveQuotaBytes - LiveBytes;
 
     /// <inheritdoc cref="Reads.KvView.IsFull"/>
-    internal bool IsFull =>
-        _freeBytesAtRefusal is { } freeAtRefusal && Limits.EffectiveQuotaBytes - LiveBytes <= freeAtRefusal;
+    internal bool IsFull => FreeBytes <= _freeBytesAtRefusal;
 
     /// <inheritdoc cref="Reads.KvView.EvictedRevision"/>
     internal long EvictedRevision { get; private set; }
@@ -231,41 +257,37 @@ internal sealed class KvState
     {
         get
         {
-            if (OldestEvent is not { } oldest)
-            {
-                return CompactionBlocker.Nothing;
-            }
-
-            if (MayDrop(oldest))
+            if (Retained.DueMs <= ClusterTimeMs || (OldestEvent is { } oldest && MayDrop(oldest)))
             {
                 return CompactionBlocker.Entries;
             }
 
-            bool needsTime =
-                Revision - oldest.ModRevision >= Limits.MinHistoryRevisions && Limits.HistoryAgeMs != KvLimits.None;
-            return needsTime ? CompactionBlocker.Time : CompactionBlocker.Nothing;
+            return AgedMs == long.MaxValue ? CompactionBlocker.Nothing : CompactionBlocker.Time;
         }
     }
 
-    /// <summary>
-    /// Milliseconds of cluster time until the oldest event reaches <see cref="KvLimits.HistoryAgeMs"/>; 0 if it already
-    /// has, or if history is empty.
-    /// </summary>
-    internal long HistoryAgeLeftMs =>
-        OldestEvent is { } oldest ? Math.Max(0, oldest.Stamp.ClusterTimeMs + Limits.HistoryAgeMs - ClusterTimeMs) : 0;
+    /// <summary>Milliseconds of cluster time until an event can be dropped for its age; 0 if one already can.</summary>
+    internal long HistoryAgeLeftMs => Math.Max(0, AgedMs - ClusterTimeMs);
+
+    /// <summary>The cluster time at which the first event can be dropped for its age, in any history.</summary>
+    private long AgedMs =>
+        OldestEvent is { } oldest
+        && Revision - oldest.ModRevision >= Limits.MinHistoryRevisions
+        && Limits.HistoryAgeMs != KvLimits.None
+            ? Math.Min(Retained.DueMs, oldest.Stamp.ClusterTimeMs + Limits.HistoryAgeMs)
+            : Retained.DueMs;
 
     /// <summary>
     /// The memory that <see cref="HasDroppedRevision"/> may cost: 1/16 of the quota, but 2 to 32 MiB.
     /// </summary>
     private long MaxDroppedBytes => Math.Clamp(Limits.EffectiveQuotaBytes / 16, 2 << 20, 32 << 20);
 
-    private KeyVersion? OldestEvent => _oldestEvent < Versions.Events.End ? Versions.EventAt(_oldestEvent) : null;
+    private KeyVersion? OldestEvent => OldestPosition < Versions.Events.End ? Versions.EventAt(OldestPosition) : null;
 
     /// <summary>
     /// True if history exceeds its share of the quota, or if history and live data together exceed the quota.
     /// </summary>
-    private bool IsHistoryTooLarge =>
-        HistoryBytes > Math.Clamp(Limits.EffectiveQuotaBytes - LiveBytes, 0, Limits.MaxHistoryBytes);
+    private bool IsHistoryTooLarge => HistoryBytes > Math.Clamp(FreeBytes, 0, Limits.MaxHistoryBytes);
 
     /// <summary>True if the quota allows a write. Also updates <see cref="IsFull"/>.</summary>
     /// <param name="growthBytes">How much the write increases <see cref="LiveBytes"/>.</param>
@@ -281,7 +303,7 @@ internal sealed class KvState
             return true;
         }
 
-        long freeBytes = Limits.EffectiveQuotaBytes - LiveBytes;
+        long freeBytes = FreeBytes;
         _freeBytesAtRefusal = growthBytes <= freeBytes ? null : freeBytes;
         return _freeBytesAtRefusal is null;
     }
@@ -297,6 +319,7 @@ internal sealed class KvState
     internal void BeginEntry(long index, long clusterTimeMs)
     {
         LeasesOfEntry = 0;
+        Note = null;
         if (index != AppliedIndex + 1)
         {
             KvInvariant.Broken($"entry {index} cannot be applied after entry {AppliedIndex}");
@@ -433,15 +456,15 @@ internal sealed class KvState
     /// <returns>True if the entry is finished; false if more history must be dropped first.</returns>
     internal bool TryEndEntry(int maxEvents)
     {
-        while (_oldestEvent < Versions.Events.End)
+        while (OldestPosition < Versions.Events.End)
         {
-            KeyVersion oldest = Versions.EventAt(_oldestEvent);
+            KeyVersion oldest = Versions.EventAt(OldestPosition);
 
             // An event is due if a part of its revision is already dropped, if it may be dropped and budget is left, or
             // if this entry has made the store grow beyond its limits. The first and the last reason ignore the budget.
             bool isDue =
                 oldest.ModRevision == DroppedRevision
-                || (_budgetParts > 0 && MayDrop(oldest))
+                || (HasBudget && MayDrop(oldest))
                 || (IsHistoryTooLarge && UsedBytes > _usedBytesBefore);
             if (!isDue)
             {
@@ -453,7 +476,7 @@ internal sealed class KvState
                 return false;
             }
 
-            // A new revision is being dropped. It stays watchable unless DropSuperseded finds that too costly.
+            // A new revision is being dropped. It stays watchable unless Drop finds that too costly.
             if (oldest.ModRevision != DroppedRevision)
             {
                 _droppedBytes = 0;
@@ -466,14 +489,29 @@ internal sealed class KvState
                 EvictedRevision = oldest.ModRevision;
             }
 
+            bool isRetained = Retained.TryTake(oldest, continuesRevision: oldest.ModRevision == DroppedRevision);
             DroppedRevision = oldest.ModRevision;
             Clock.NoteDropped(oldest.Stamp.ClusterTimeMs);
             CompactedRevision = Math.Max(CompactedRevision, DroppedRevision);
-            _oldestEvent++;
-            DropSuperseded(oldest);
-            bool isCreation = oldest.Version == 1;
-            _budgetParts -= isCreation ? 1 : PartsPerTrim;
-            Steps++;
+            OldestPosition++;
+            if (oldest.IsTombstone)
+            {
+                DroppedDeletions.Add(oldest.Key, oldest.ModRevision);
+            }
+
+            if (isRetained)
+            {
+                _budgetParts--;
+            }
+            else
+            {
+                Drop(oldest);
+            }
+        }
+
+        if (!Retained.TryDropDue(maxEvents))
+        {
+            return false;
         }
 
         // If this entry dropped more events than its budget allows, later entries drop fewer to make up for it. Cap the
@@ -489,7 +527,7 @@ internal sealed class KvState
     internal IEnumerable<KeyVersion> EventsToDrop(long bytes)
     {
         long revision = 0;
-        for (long position = _oldestEvent; position < Versions.Events.End; position++)
+        for (long position = OldestPosition; position < Versions.Events.End; position++)
         {
             KeyVersion oldest = Versions.EventAt(position);
             if (bytes <= 0 && oldest.ModRevision != revision)
@@ -498,23 +536,54 @@ internal sealed class KvState
             }
 
             revision = oldest.ModRevision;
-
-            // Version 1 created its key and replaced nothing, so dropping it frees no bytes.
-            if (oldest.Version != 1)
-            {
-                bytes -=
-                    Versions[ReplacedAddress(oldest)].ChargedBytes
-                    + KvLimits.VersionOverheadBytes
-                    + (oldest.IsTombstone ? KvLimits.TombstoneBytes : 0);
-            }
-
+            bytes -= HistoryBytesOf(oldest);
             yield return oldest;
         }
     }
 
-    /// <summary>Raises the revision to at least the given value, and compacts all history.</summary>
+    /// <summary>What dropping an event frees. Version 1 created its key, and replaced nothing.</summary>
+    internal long HistoryBytesOf(in KeyVersion change) =>
+        change.Version == 1
+            ? 0
+            : Versions[ReplacedAddress(change)].ChargedBytes
+                + KvLimits.VersionOverheadBytes
+                + (change.IsTombstone ? KvLimits.TombstoneBytes : 0);
+
+    /// <summary>Takes the value that an event replaced out of the state hash.</summary>
+    internal void EraseReplaced(in KeyVersion change) => _totals.Erase(Versions.ItemAt(ReplacedAddress(change)));
+
+    /// <summary>Drops an event for good, and removes the version that it replaced. Version 1 replaced none.</summary>
+    internal void Drop(in KeyVersion change)
+    {
+        Steps++;
+        _budgetParts -= change.Version == 1 ? 1 : PartsPerTrim;
+        if (change.Version == 1)
+        {
+            return;
+        }
+
+        KvItemSpan replaced = Versions.ItemAt(ReplacedAddress(change));
+        _totals.Remove(
+            replaced,
+            VersionTotals.ContentHashIf(Retained.Current.IsErased(replaced.Key, change.ModRevision))
+        );
+        RemoveFromNote(replaced.ModRevision);
+        _droppedBytes += replaced.ChargedBytes + KvLimits.VersionOverheadBytes;
+        HasDroppedRevision &= _droppedBytes <= MaxDroppedBytes;
+        if (change.IsTombstone)
+        {
+            _totals.Remove(change.AsSpan());
+            RemoveFromNote(change.ModRevision);
+
+            // The key no longer counts once its last version is gone.
+            _totals.Keys -= Versions.IsNewest(change) ? 1 : 0;
+        }
+    }
+
+    /// <summary>Raises the revision to at least the given value, and compacts the shared history.</summary>
     internal void BumpRevision(long revision)
     {
+        Retained.Skip(revision);
         Revision = Math.Max(Revision, revision);
         CompactedRevision = Revision;
 
@@ -559,6 +628,9 @@ internal sealed class KvState
         {
             throw new FormatException("The snapshot's history lacks a change, or has one twice.");
         }
+
+        Notes.RemoveUnused();
+        Retained.Restore();
     }
 
     private KeyVersion Write(
@@ -574,6 +646,11 @@ internal sealed class KvState
         VersionMetadata stamp = new(createRevision, Revision, number, lease, ClusterTimeMs, _changes, Attribution);
         KeyVersion version = Versions.Append(was, key, value, stamp);
         _totals.Add(version.AsSpan(), contentHash);
+        if (Note is not null)
+        {
+            Notes.AddVersion(Revision, Note);
+        }
+
         int replacedBytes = 0;
         if (was.Live is { } live)
         {
@@ -589,7 +666,12 @@ internal sealed class KvState
 
         // Count the key as new if its tombstone was already dropped from history, even if that tombstone is still in
         // memory.
-        bool isCounted = replacedBytes > 0 || (was.Newest is { } newest && newest.ModRevision > DroppedRevision);
+        bool isCounted =
+            replacedBytes > 0
+            || (
+                was.Newest is { } newest
+                && newest.ModRevision > Retained.Current.DroppedRevisionOf(key, DroppedRevision)
+            );
         _totals.Keys += isCounted ? 0 : 1;
         _changes++;
         _budgetParts += PartsPerTrim;
@@ -608,6 +690,14 @@ internal sealed class KvState
             && ClusterTimeMs - oldest.Stamp.ClusterTimeMs >= Limits.HistoryAgeMs
         );
 
+    private void RemoveFromNote(long revision)
+    {
+        if (Notes.RemoveVersion(revision) is { } note && revision > Versions.ReclaimedRevision)
+        {
+            Versions.DroppedNotes.Add(revision, note);
+        }
+    }
+
     private long ReplacedAddress(in KeyVersion version)
     {
         long? address = version.IsTombstone
@@ -615,27 +705,5 @@ internal sealed class KvState
             : Versions.FindReplaced(version.Key, version.Stamp)?.Address;
         KvInvariant.Check(address is not null, "history holds an event, but not the version that it replaced");
         return address.Value;
-    }
-
-    // When an event is dropped from history, removes the version that the event replaced. Version 1 replaced none.
-    private void DropSuperseded(in KeyVersion version)
-    {
-        if (version.Version == 1)
-        {
-            return;
-        }
-
-        KvItemSpan replaced = Versions.ItemAt(ReplacedAddress(version));
-        _totals.Remove(replaced);
-        _droppedBytes += replaced.ChargedBytes + KvLimits.VersionOverheadBytes;
-        HasDroppedRevision &= _droppedBytes <= MaxDroppedBytes;
-        if (version.IsTombstone)
-        {
-            _totals.Remove(version.AsSpan());
-            DroppedDeletions.Add(version.Key, version.ModRevision);
-
-            // The key no longer counts once its last version is gone.
-            _totals.Keys -= Versions.IsNewest(version) ? 1 : 0;
-        }
     }
 }

@@ -2,7 +2,7 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.State;
 
-/// <summary>An entry that changed the users, the settings, the rules version or the limits of quotas.</summary>
+/// <summary>An entry that changed the users, the settings, the rules version, quotas, retentions or erasures.</summary>
 /// <param name="Index">The entry's index.</param>
 /// <param name="Revision">The store's revision at that entry. Such an entry creates no revision.</param>
 /// <param name="TimeMs">The leader's time of day, in milliseconds since 1970; 0 if unknown.</param>
@@ -39,12 +39,12 @@ internal sealed class TableChangeLog(KvState state)
     /// <summary>Call this method after each entry.</summary>
     internal void Update()
     {
-        (AuthView auth, KvLimits limits, RulesVersion rules, long quotas) = _tables;
+        (AuthView auth, KvLimits limits, RulesVersion rules, long prefixes) = _tables;
         if (
             auth.Hash != state.Auth.Current.Hash
             || !limits.Equals(state.Limits)
             || rules != state.Rules
-            || quotas != state.Quotas.LimitChanges
+            || prefixes != state.Quotas.LimitChanges + state.Retained.Changes
         )
         {
             _tables = TablesOf(state);
@@ -60,7 +60,7 @@ internal sealed class TableChangeLog(KvState state)
     }
 
     private static (AuthView, KvLimits, RulesVersion, long) TablesOf(KvState state) =>
-        (state.Auth.Current, state.Limits, state.Rules, state.Quotas.LimitChanges);
+        (state.Auth.Current, state.Limits, state.Rules, state.Quotas.LimitChanges + state.Retained.Changes);
 
     private static TableChange PositionOf(KvState state) =>
         new(state.AppliedIndex, state.Revision, state.Clock.TimeAt(state.ClusterTimeMs), state.ClusterTimeMs);

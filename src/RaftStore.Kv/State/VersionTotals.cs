@@ -41,6 +41,11 @@ internal record struct VersionTotals
     internal readonly long HistoryCost =>
         _supersededBytes + (_superseded * KvLimits.VersionOverheadBytes) + (_tombstones * KvLimits.TombstoneBytes);
 
+    /// <summary>
+    /// The hash that stands for an erased key and value, whose bytes must not be decoded; otherwise null.
+    /// </summary>
+    internal static UInt128? ContentHashIf(bool isErased) => isErased ? 0 : null;
+
     /// <summary>Adds a version, which counts as live unless it is a tombstone.</summary>
     /// <param name="contentHash">Its <see cref="KvItemSpan.HashKeyAndValue"/>, if the caller has that already.</param>
     internal void Add(in KvItemSpan version, UInt128? contentHash = null)
@@ -81,10 +86,15 @@ internal record struct VersionTotals
         _supersededBytes += bytes;
     }
 
+    /// <summary>Takes a version's value out of the hash.</summary>
+    internal void Erase(in KvItemSpan version) =>
+        HashSum = unchecked(HashSum - Hash(version, contentHash: null) + Hash(version, ContentHashIf(isErased: true)));
+
     /// <summary>Removes a version that is not live.</summary>
-    internal void Remove(in KvItemSpan version)
+    /// <param name="contentHash">See <see cref="ContentHashIf"/>.</param>
+    internal void Remove(in KvItemSpan version, UInt128? contentHash = null)
     {
-        HashSum = unchecked(HashSum - Hash(version, contentHash: null));
+        HashSum = unchecked(HashSum - Hash(version, contentHash));
         StoredBytes -= version.Length;
         if (version.Stamp.IsTombstone)
         {

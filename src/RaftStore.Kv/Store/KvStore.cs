@@ -87,7 +87,7 @@ public sealed class KvStore : IDisposable
     /// <summary>
     /// True if dropped versions are still in memory, whether or not a reader pins them. Apply thread only.
     /// </summary>
-    public bool HasGarbage => _state.Versions.HasEventsBefore(_current.FirstChange);
+    public bool HasGarbage => _state.Versions.CanReclaim(_current.FirstChange, _current.AppliedIndex);
 
     /// <summary>The number of live and retained versions. Apply thread only.</summary>
     public long VersionCount => _state.Totals.Versions;
@@ -104,8 +104,7 @@ public sealed class KvStore : IDisposable
     public CompactionBlocker CompactionBlocker => _state.CompactionBlocker;
 
     /// <summary>
-    /// Milliseconds of cluster time until the oldest revision reaches <see cref="KvLimits.HistoryAgeMs"/>; 0 if it
-    /// already has. Apply thread only.
+    /// Milliseconds of cluster time until a revision can be dropped for its age; 0 if one can. Apply thread only.
     /// </summary>
     public long HistoryAgeLeftMs => _state.HistoryAgeLeftMs;
 
@@ -285,7 +284,7 @@ public sealed class KvStore : IDisposable
     }
 
     /// <summary>
-    /// Prepares this state for a new cluster: raises the index and the revision, compacts all history, and publishes
+    /// Prepares this state for a new cluster: raises the index and the revision, compacts shared history, and publishes
     /// the result. A state from before <see cref="RulesVersion.Oldest"/> gets the newest rules.
     /// </summary>
     /// <param name="index">
@@ -349,10 +348,12 @@ public sealed class KvStore : IDisposable
         int divisor = isMemoryShort ? WasteDivisorIfMemoryShort : WasteDivisor;
 
         // Asking the readers takes all their locks, so skip that if there is nothing to free.
-        long oldestNeededRevision = HasGarbage ? _readers.OldestNeeded(_current.FirstChange) : 0;
+        (long revision, long index) = HasGarbage
+            ? _readers.OldestNeeded(_current.FirstChange, _current.AppliedIndex)
+            : default;
         while (true)
         {
-            bool canFree = versions.HasEventsBefore(oldestNeededRevision);
+            bool canFree = versions.CanReclaim(revision, index);
             if (!canFree && !versions.IsFragmented(divisor))
             {
                 return false;

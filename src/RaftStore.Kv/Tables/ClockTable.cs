@@ -13,6 +13,9 @@ internal sealed class ClockTable : StateTable
 
     internal ClockHistory History => _history;
 
+    /// <inheritdoc cref="ClockView.DroppedMs"/>
+    internal long DroppedMs => _droppedMs;
+
     /// <summary>True once a leader has given the time of day.</summary>
     internal bool IsSet => _offsetMs is not null;
 
@@ -37,11 +40,12 @@ internal sealed class ClockTable : StateTable
         }
     }
 
-    internal void Clear()
+    /// <summary>Replaces all periods.</summary>
+    internal void Use(ClockHistory history)
     {
-        _history = ClockHistory.Empty;
-        _droppedMs = 0;
-        _offsetMs = null;
+        _history = history;
+        _offsetMs = history.Periods is [.., var last] ? last.OffsetMs : null;
+        _droppedMs = IsSet ? _droppedMs : 0;
         _view = null;
     }
 

@@ -26,6 +26,8 @@ internal sealed class StateTableSet
             new FormerAccountTable(),
             new SharedClaimTable(),
             new DroppedDeletionTable(),
+            new RetentionTable(),
+            new NoteTable(),
             .. others,
         ];
         _views = new TableViews(FreezeEach());

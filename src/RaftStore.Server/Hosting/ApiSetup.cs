@@ -111,6 +111,7 @@ internal static class ApiSetup
         app.Create<SnapshotEndpoint>().Map(app);
         app.Create<BackupsEndpoint>().Map(app);
         app.Create<QuotaEndpoints>().Map(app);
+        app.Create<RetentionEndpoints>().Map(app);
         app.Create<MembersEndpoint>().Map(app);
         app.Create<AuthEndpoints>().Map(app);
         app.Create<AccessEndpoints>().Map(app);

@@ -1,12 +1,13 @@
 using Microsoft.Extensions.Primitives;
 using RaftStore.Contracts;
+using RaftStore.Kv;
 using RaftStore.Server.Requests;
 using RaftStore.Server.Responses;
 using static RaftStore.Server.Requests.WriteGuardHeaders;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Parses the idempotency and fencing headers of a write into <see cref="ApiRequest.Guard"/>.</summary>
+/// <summary>Parses the idempotency, fencing and message headers of a write into <see cref="ApiRequest.Guard"/>.</summary>
 internal sealed class WriteGuardMiddleware(RequestDelegate next)
 {
     /// <summary>
@@ -32,14 +33,15 @@ internal sealed class WriteGuardMiddleware(RequestDelegate next)
         bool hasKey = headers.TryGetValue(KeyHeader, out StringValues key);
         bool hasFence = headers.TryGetValue(FenceHeader, out StringValues fence);
         bool hasAck = headers.TryGetValue(AckHeader, out StringValues ack);
-        if (!hasKey && !hasFence && !hasAck)
+        bool hasMessage = headers.TryGetValue(MessageHeader, out StringValues encoded);
+        if (!hasKey && !hasFence && !hasAck && !hasMessage)
         {
             return null;
         }
 
         if (!AppliesTo(http.Method, request.Permission))
         {
-            string header = new[] { KeyHeader, FenceHeader, AckHeader }.First(headers.ContainsKey);
+            string header = new[] { KeyHeader, FenceHeader, AckHeader, MessageHeader }.First(headers.ContainsKey);
             return new Problem(
                 ProblemType.InvalidRequest,
                 $"The header {header} only applies to writes of the store. Leave it out."
@@ -63,9 +65,25 @@ internal sealed class WriteGuardMiddleware(RequestDelegate next)
             );
         }
 
+        // A percent sign that begins no escape stays as it is.
+        string message = Uri.UnescapeDataString(encoded.ToString());
+        if (Encoding.UTF8.GetByteCount(message) > ChangeNote.MaxMessageBytes)
+        {
+            return new Problem(
+                ProblemType.InvalidRequest,
+                $"A message may have {ChangeNote.MaxMessageBytes} bytes. Shorten it."
+            );
+        }
+
         long token = 0;
         string? name = hasFence ? ParseFence(fence.ToString(), out token) : null;
-        request.Guard = new WriteGuard(hasKey ? key.ToString() : null, acknowledged, name, token);
+        request.Guard = new WriteGuard(
+            hasKey ? key.ToString() : null,
+            acknowledged,
+            name,
+            token,
+            message.Length > 0 ? message : null
+        );
         return hasFence && name is null
             ? new Problem(
                 ProblemType.InvalidRequest,

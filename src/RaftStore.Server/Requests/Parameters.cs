@@ -105,6 +105,11 @@ internal static class Parameters
         "must be a whole number."
     );
 
+    public static readonly BytesParameter Author = new(
+        "author",
+        "Lists only the revisions of the user or token with this name."
+    );
+
     // Writes.
     public static readonly Parameter<bool?> Previous = Flag("prev", "Also returns the previous item.");
     public static readonly Parameter<bool?> Explain = Flag("explain", "Also reports which comparison failed.");
@@ -215,7 +220,7 @@ internal static class Parameters
     public static readonly HeaderParameter Prefer = new(
         "Prefer",
         JsonSchemaType.String,
-        "'author' adds the headers RaftStore-Time and RaftStore-Author."
+        "'author' adds the headers RaftStore-Time, -Author, -Message, -Undid and -Reverted-To."
     );
     public static readonly HeaderParameter LastEventId = new(
         "Last-Event-ID",
@@ -238,6 +243,11 @@ internal static class Parameters
             WriteGuardHeaders.FenceHeader,
             JsonSchemaType.String,
             "NAME=TOKEN: writes only while this token holds that lock."
+        ),
+        new(
+            WriteGuardHeaders.MessageHeader,
+            JsonSchemaType.String,
+            "Says why, for the history. At most 256 bytes of UTF-8, percent-encoded."
         ),
     ];
 

@@ -218,7 +218,7 @@ internal sealed class BackupWriter(
 
         try
         {
-            if (reader.FirstChange > after + 1)
+            if (reader.FirstChange > after + 1 || after < reader.View.Past.ErasedBefore(Kv.KvRange.From(default)))
             {
                 throw new RevisionCompactedException(after + 1);
             }
@@ -455,7 +455,9 @@ internal sealed class BackupWriter(
     }
 
     /// <summary>True for a file of changes that this node's history still has; false for a full backup.</summary>
-    private bool IsInHistory(ArchiveFile file) => file.After + 1 >= Replica.View?.FirstChange;
+    private bool IsInHistory(ArchiveFile file) =>
+        file.After + 1 >= Replica.View?.FirstChange
+        && file.After >= Replica.View?.Past.ErasedBefore(Kv.KvRange.From(default));
 
     /// <summary>
     /// Changes the target's manifest. Reads it first, because other nodes may have changed it since the last listing.

@@ -132,6 +132,22 @@ internal static class OutcomeMapper
                 ProblemType.TooManyQuotas,
                 $"A cluster may have {PrefixQuota.MaxCount} quotas. Delete one, or give several tenants one quota on a common prefix."
             ),
+            KvStatus.RetentionNotFound => new Problem(
+                ProblemType.RetentionNotFound,
+                "No retention has exactly this prefix. See kvctl retention list."
+            ),
+            KvStatus.RetentionOverlaps => new Problem(
+                ProblemType.RetentionConflict,
+                "Retentions cannot nest, and another one covers some of these keys. See kvctl retention list."
+            ),
+            KvStatus.TooManyPrefixes => new Problem(
+                ProblemType.RetentionConflict,
+                $"A cluster may have {Retention.MaxCount} retentions, and as many compacted prefixes. Use one prefix that covers several."
+            ),
+            KvStatus.NoRoomForRetention => new Problem(
+                ProblemType.QuotaReached,
+                "The quota has no room for the retention's whole size. Give a smaller size, or make space."
+            ),
             KvStatus.TooLarge => new Problem(
                 ProblemType.ValueTooLarge,
                 "The key or the value is longer than the cluster allows (settings keyBytesMax and valueBytesMax)."

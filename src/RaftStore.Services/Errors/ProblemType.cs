@@ -61,6 +61,16 @@ internal sealed record ProblemType(string Name, string Title, int Status)
         "The cluster has as many quotas as it may have",
         409
     );
+    public static readonly ProblemType RetentionNotFound = new(
+        "retention-not-found",
+        "The prefix has no retention",
+        404
+    );
+    public static readonly ProblemType RetentionConflict = new(
+        "retention-conflict",
+        "Other prefixes do not allow this",
+        409
+    );
     public static readonly ProblemType AuthConflict = new(
         "auth-conflict",
         "The present users, roles and tokens do not allow this",

@@ -375,7 +375,9 @@ internal sealed class WatchSession : IAsyncDisposable
                     Header = header,
                     WatchId = id,
                     Canceled = true,
-                    CompactRevision = _host.StartedReplica.View!.WatchableRevision,
+                    CompactRevision = _host.StartedReplica.View!.WatchableRevisionOf(
+                        EtcdWatcher.ToQuery(request)!.Keys
+                    ),
                 }
             );
             return;

@@ -281,6 +281,12 @@ internal sealed class HealthService(
                 "History is too short: the store has room for less than five minutes, so paged lists and watches may fail as compacted",
                 "Delete keys, or raise --max-memory or the setting historyPercent."
             ),
+            new(
+                "history",
+                Warning,
+                FindShortRetention,
+                "See kvctl retention list. Give it more space with kvctl retention set --size."
+            ),
             Advise(
                 "limits",
                 node.View?.Table<QuotasView>().All.Any(IsNearlyFull) == true,
@@ -406,6 +412,19 @@ internal sealed class HealthService(
 
         return view.CompactedRevision == view.Revision
             || node.LeaderTimeMs - reader.TimeAfter(view.CompactedRevision) < ShortHistoryMs;
+    }
+
+    private HealthFault? FindShortRetention()
+    {
+        using KvReader? reader = node.Replica?.OpenReader();
+        return
+            reader?.View.Table<RetentionsView>().All.FirstOrDefault(one => one.IsShortened) is { } first
+            && History.HistoryService.Describe(reader, first) is var info
+            ? new(
+                $"The retention of '{info.Prefix}' is full, so it reaches back only to revision {info.OldestRevision}"
+                    + (info.OldestTime is { } time ? $", {Moment.Format(time)}" : "")
+            )
+            : null;
     }
 
     private HealthFault? FindPlaintext(NodeStatus status)

@@ -16,13 +16,15 @@ namespace RaftStore.Services.History;
 /// <param name="MaxRevisions">The most revisions on the page.</param>
 /// <param name="MaxChanges">The most changes to list for each revision.</param>
 /// <param name="MinDeletes">Only revisions that deleted at least this many keys are listed.</param>
+/// <param name="Author">Only the revisions of the author with this name are listed; null for all.</param>
 internal sealed record ChangeLogQuery(
     KvRange Range,
     Moment? Since,
     Moment? Until,
     int MaxRevisions,
     int MaxChanges,
-    long MinDeletes
+    long MinDeletes,
+    string? Author = null
 );
 
 /// <summary>A request for one page of a diff.</summary>
@@ -69,14 +71,31 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Loca
     /// <summary>A step takes about 100 microseconds.</summary>
     private const int StepsPerTimeSlice = 8;
 
-    /// <summary>Describes the revision of a moment.</summary>
-    public (MomentResponse? Response, Problem? Problem) Find(in ReadOutcome read, Moment? moment) =>
-        Resolve(read, moment, out long revision) is { } problem
+    /// <summary>Describes the revision of a moment, for the keys of a range. That of a time may be erased.</summary>
+    public (MomentResponse? Response, Problem? Problem) Find(in ReadOutcome read, KvRange range, Moment? moment)
+    {
+        Problem? problem = moment is { Revision: null }
+            ? MomentResolver.Find(read.Reader!, range, moment, host.Time.GetUtcNow(), out long revision)
+            : Resolve(read, range, moment, out revision);
+        return problem is not null
             ? (null, problem)
-            : (
-                new MomentResponse(revision, read.View!.CompactedRevision, TimeOf(read.Reader!.TimeAfter(revision))),
-                null
-            );
+            : (new(revision, read.View!.Past.Oldest(range), TimeOf(read.Reader!.TimeAfter(revision, range))), null);
+    }
+
+    /// <summary>Describes a retention, and how far back it reaches.</summary>
+    public static RetentionInfo Describe(KvReader reader, Retention retention)
+    {
+        long oldest = reader.View.Past.Oldest(retention.Range);
+        return new(
+            Encoding.UTF8.GetString(retention.Range.Start.Span),
+            retention.AgeMs,
+            retention.MaxBytes,
+            retention.UsedBytes,
+            oldest,
+            retention.IsShortened,
+            TimeOf(reader.TimeAfter(oldest, retention.Range))
+        );
+    }
 
     /// <summary>Reads one page of the change log.</summary>
     public async ValueTask<(ChangeLogResponse? Response, Problem? Problem)> ListAsync(
@@ -86,11 +105,11 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Loca
     )
     {
         KvView view = read.View!;
-        long since = view.CompactedRevision;
-        Problem? problem = Resolve(read, query.Until, out long until);
+        long since = view.Past.Oldest(query.Range);
+        Problem? problem = Resolve(read, query.Range, query.Until, out long until);
         if (problem is null && query.Since is not null)
         {
-            problem = Resolve(read, query.Since, out since);
+            problem = Resolve(read, query.Range, query.Since, out since);
         }
 
         if (problem is not null)
@@ -103,6 +122,7 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Loca
         ChangeLogPage page = new(read.Reader!, query.Range, since, until, query.MaxRevisions, query.MaxChanges)
         {
             MinDeletes = query.MinDeletes,
+            Author = query.Author,
         };
         await RunAsync(call, page.Step);
         return (
@@ -119,7 +139,10 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Loca
     )
     {
         long to = 0;
-        if ((Resolve(read, query.From, out long from) ?? Resolve(read, query.To, out to)) is { } problem)
+        if (
+            (Resolve(read, query.Range, query.From, out long from) ?? Resolve(read, query.Range, query.To, out to)) is
+            { } problem
+        )
         {
             return (null, 0, 0, problem);
         }
@@ -294,11 +317,15 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Loca
         timeMs == 0 ? null : DateTimeOffset.FromUnixTimeMilliseconds(timeMs);
 
     private static RevertResponse Describe(RevertPreview preview) =>
-        new(preview.Revision, preview.To, preview.Puts, preview.Deletes, preview.Leased, preview.LeasedKeys);
+        new(preview.Revision, preview.To, preview.Puts, preview.Deletes, preview.Leased, preview.LeasedKeys)
+        {
+            CommonPrefix = preview.CommonPrefix,
+        };
 
     private static RevisionChanges Describe(LoggedRevision logged, KvView view)
     {
         Author author = view.AuthorOf(logged.Attribution);
+        ChangeNote? note = view.NoteOf(logged.Revision);
         IEnumerable<ChangedKey> changes = logged.Changes.Select(change => new ChangedKey(
             KindOf(change),
             change.Key,
@@ -316,7 +343,13 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Loca
             TimeOf(logged.Attribution.TimeMs),
             view.IsTimeInDoubt(logged.Revision),
             logged.CommonPrefix
-        );
+        )
+        {
+            Message = note?.Message,
+            Undid = note?.Undid ?? 0,
+            RevertedTo = note?.RevertedTo ?? 0,
+            UndoneBy = view.UndoOf(logged.Revision),
+        };
     }
 
     private static string KindOf(LoggedChange change)
@@ -339,20 +372,36 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Loca
     )
     {
         using ReadOutcome read = await store.ScanAsync(call, default);
-        long revision = 0;
-
-        // For an undo, the two moments differ: the revision to undo and the one before it must both be readable.
-        if (
-            (read.Problem ?? Resolve(read, query.Moment, out _) ?? Resolve(read, query.To, out revision)) is { } problem
-        )
+        if (read.Problem is not null)
         {
-            return (null, problem);
+            return (null, read.Problem);
+        }
+
+        // For an undo, the two moments differ: the revision to undo and the one before it must both be readable. The
+        // keys of a whole revision are not known yet, so the preview checks their history.
+        RevertCommand scope = query.ToCommand(to: 0, unchangedSince: null);
+        long revision = query.To.Revision ?? 0;
+        bool isCheckedByPreview = scope.IsWholeRevision && revision < read.View!.Revision;
+        Problem? unreadable = Resolve(read, scope.Range, query.To, out revision)
+            ?? Resolve(read, scope.Range, query.Moment, out _);
+        if (unreadable is not null && !isCheckedByPreview)
+        {
+            return (null, unreadable);
         }
 
         call.Audit?.Since = revision;
-        RevertPreview preview = new(read.Reader!, query.ToCommand(revision, unchangedSince: null));
         int maxCost = read.View!.Limits.MaxRequestCost;
-        await RunAsync(call, () => preview.Step() && preview.Cost <= maxCost);
+        RevertPreview preview;
+        try
+        {
+            preview = new(read.Reader!, query.ToCommand(revision, unchangedSince: null));
+            await RunAsync(call, () => preview.Step() && preview.Cost <= maxCost);
+        }
+        catch (RevisionCompactedException) when (unreadable is not null)
+        {
+            return (null, unreadable);
+        }
+
         foreach (KvRange keys in preview.RevisionKeys)
         {
             call.Audit?.Note(keys, access);
@@ -364,13 +413,14 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Loca
     }
 
     /// <param name="moment">Null for now.</param>
-    private Problem? Resolve(in ReadOutcome read, Moment? moment, out long revision)
+    private Problem? Resolve(in ReadOutcome read, KvRange range, Moment? moment, out long revision)
     {
         revision = read.View!.Revision;
         return moment is null
             ? null
             : MomentResolver.Resolve(
                 read.Reader!,
+                range,
                 moment,
                 host.Time.GetUtcNow(),
                 isStale: read.StalenessMs >= 0,

@@ -218,7 +218,14 @@ internal sealed class KvService(
         // A transaction with a fence goes through the log even if it only reads: the state machine checks the fence.
         if (!transaction.OnlyReads || call.Guard?.Lock is not null)
         {
-            if (await CheckRulesAsync(call, transaction) is { } tooNew)
+            if (
+                transaction.NeedsV20
+                && await RequireV20Async(
+                    call,
+                    $"a transaction may have {KvTransaction.MaxOperationsBeforeV20} operations, and no unchangedSince"
+                )
+                    is { } tooNew
+            )
             {
                 return new ChangeOutcome(default, tooNew);
             }
@@ -308,8 +315,8 @@ internal sealed class KvService(
     }
 
     /// <summary>
-    /// Raises the revision above any revision that the clients' previous store could have issued, and compacts all
-    /// history.
+    /// Raises the revision above any revision that the clients' previous store could have issued, and compacts the
+    /// shared history.
     /// </summary>
     /// <param name="aboveRevision">The last known revision of the store that the clients used before.</param>
     public async ValueTask<ChangeOutcome> BumpRevisionAsync(ServiceCallContext call, long aboveRevision)
@@ -386,12 +393,13 @@ internal sealed class KvService(
     }
 
     /// <summary>
-    /// Refuses a transaction that would stop a node of the previous release. The upgrade may just have been finalized,
-    /// so this node catches up first.
+    /// Refuses a command that would stop a node of the previous release. The upgrade may just have been finalized, so
+    /// this node catches up first.
     /// </summary>
-    private async ValueTask<Problem?> CheckRulesAsync(ServiceCallContext call, KvTransaction transaction)
+    /// <param name="restriction">Says what holds until then.</param>
+    public async ValueTask<Problem?> RequireV20Async(ServiceCallContext call, string restriction)
     {
-        if (View?.Rules >= RulesVersion.V20 || !transaction.NeedsV20)
+        if (View?.Rules >= RulesVersion.V20)
         {
             return null;
         }
@@ -399,10 +407,7 @@ internal sealed class KvService(
         ReadOutcome read = await ReadAsync(call, default);
         return read.Problem is not null || read.View!.Rules >= RulesVersion.V20
             ? read.Problem
-            : new Problem(
-                ProblemType.InvalidRequest,
-                $"Until you run kvctl upgrade finalize, a transaction may have {KvTransaction.MaxOperationsBeforeV20} operations, and no unchangedSince."
-            );
+            : new Problem(ProblemType.InvalidRequest, $"Until you run kvctl upgrade finalize, {restriction}.");
     }
 
     private Problem? Check<TCommand>(in TCommand command)
@@ -541,6 +546,14 @@ internal sealed class KvService(
         if (await host.AdmitAsync(RequestKind.Linearizable, call.DeadlineMs, call.WaitsForLeader) is { } unavailable)
         {
             return new ChangeOutcome(default, unavailable);
+        }
+
+        if (
+            call.Guard?.Message is not null
+            && await RequireV20Async(call, "a write cannot have a message") is { } tooNew
+        )
+        {
+            return new ChangeOutcome(default, tooNew);
         }
 
         AdmissionTicket admission = fairness.Admit(call, seats, isWrite: true);
@@ -709,7 +722,14 @@ internal sealed class KvService(
         long revision = constraints.Revision ?? view?.Revision ?? 0;
         if (problem is null && constraints.At is { } at)
         {
-            problem = MomentResolver.Resolve(reader!, at, host.Time.GetUtcNow(), constraints.IsStale, out revision);
+            problem = MomentResolver.Resolve(
+                reader!,
+                constraints.Range,
+                at,
+                host.Time.GetUtcNow(),
+                constraints.IsStale,
+                out revision
+            );
         }
 
         if (problem is not null)
@@ -745,8 +765,8 @@ internal sealed class KvService(
         }
 
         return constraints.Continues
-            ? CheckContinued(view, revision, constraints.IsStale)
-            : MomentResolver.CheckReadable(view, revision, constraints.IsStale);
+            ? CheckContinued(view, revision, constraints)
+            : MomentResolver.CheckReadable(view, revision, constraints);
     }
 
     private static Problem TooStale(long stalenessMs, long maxMs)
@@ -763,15 +783,15 @@ internal sealed class KvService(
 
     /// <summary>Checks that a list can continue at the revision of its first page.</summary>
     /// <returns>Null if the list can continue.</returns>
-    private static Problem? CheckContinued(KvView view, long revision, bool isStale) =>
-        view.ReadabilityOf(revision) switch
+    private static Problem? CheckContinued(KvView view, long revision, in ReadConstraints constraints) =>
+        view.Past.Of(constraints.Range, revision) switch
         {
             RevisionAvailability.Readable => null,
             RevisionAvailability.Compacted => new Problem(
                 ProblemType.Compacted,
-                $"The list was at revision {revision}, but history now begins at {view.CompactedRevision}. Start again without the cursor."
+                $"The list was at revision {revision}, but history now begins at {view.Past.Oldest(constraints.Range)}. Start again without the cursor."
             ),
-            _ => isStale
+            _ => constraints.IsStale
                 ? new Problem(
                     ProblemType.NotCaughtUp,
                     $"The list is at revision {revision}, but this node is only at {view.Revision}. Try again, or ask for a linearizable read."

@@ -1,3 +1,4 @@
+using RaftStore.Kv;
 using RaftStore.Services.Errors;
 
 namespace RaftStore.Services.Keys;
@@ -27,6 +28,12 @@ internal readonly record struct ReadConstraints(
     /// The moment to read, instead of a <see cref="Revision"/>; null for none. It needs <see cref="ReadsKeys"/>.
     /// </summary>
     public Contracts.Moment? At { get; init; }
+
+    /// <summary>The keys whose history must have the revision or the moment; the default for all keys.</summary>
+    public KvRange Range { get; init; }
+
+    /// <summary>True to read only the shared history, as etcd's API does, and no retention.</summary>
+    public bool IsShared { get; init; }
 
     /// <summary>
     /// True if an inspection endpoint issued the read. Inspection reads are excluded from traffic sampling.

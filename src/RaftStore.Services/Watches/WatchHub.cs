@@ -359,13 +359,14 @@ internal sealed class WatchHub(LocalNode host, long maxStalenessMs)
         }
 
         _revisionLead = RevisionLead(reader.View);
-        if (_seen + 1 < reader.FirstChange)
+        long lost = Math.Max(reader.FirstChange - 1, reader.View.Past.ErasedBefore(Kv.KvRange.From(default)));
+        if (_seen < lost)
         {
-            // This node has loaded a snapshot, so the earlier history is gone. Restart the watch groups before
-            // advancing _seen. If _seen advanced first, a watch could wrongly conclude that the skipped revisions had
-            // no changes.
-            _index.ForEach(group => group.Restart(reader.FirstChange - 1));
-            Volatile.Write(ref _seen, reader.FirstChange - 1);
+            // This node has loaded a snapshot, or a prefix was erased, so each watch must read the earlier history by
+            // itself. Restart the watch groups before advancing _seen. If _seen advanced first, a watch could wrongly
+            // conclude that the skipped revisions had no changes.
+            _index.ForEach(group => group.Restart(lost));
+            Volatile.Write(ref _seen, lost);
         }
 
         if (_seen < reader.View.Revision)

@@ -102,8 +102,8 @@ internal sealed class WatchService(
         }
 
         call.Audit?.Revision = after ?? view.Revision;
-        long first = view.WatchableRevision;
-        if (after < first - 1 && !MayResume(owner, view, after.Value))
+        long first = view.WatchableRevisionOf(query.Keys);
+        if (after < first - 1 && (!MayResume(owner, view, after.Value) || after < view.Past.ErasedBefore(query.Keys)))
         {
             return (
                 null,

@@ -331,11 +331,14 @@ internal sealed class WatchStream : IDisposable
             return NextRead.AfterPause;
         }
 
-        if (Revision < view.FirstChange - 1 && !TrySkipDroppedHistory(reader))
+        if (
+            Revision < view.Past.ErasedBefore(Query.Keys)
+            || (Revision < view.FirstChange - 1 && !TrySkipDroppedHistory(reader))
+        )
         {
             // A quiet watch may be here only because the hub has failed, and its client may know a later revision. So
             // it just ends, and the client's next request shows whether changes are missing.
-            ResumeAt = _group.IsAbandoned ? 0 : view.WatchableRevision;
+            ResumeAt = _group.IsAbandoned ? 0 : view.WatchableRevisionOf(Query.Keys);
             return NextRead.OnChange;
         }
 

@@ -101,11 +101,7 @@ internal static class QuotaCommand
     private static Command CreateDelete()
     {
         PrefixArgument prefix = new();
-        Command delete = new(
-            "delete",
-            "Deletes the quota of a prefix. Its keys stay, but its recent history then counts towards historyPercent, and "
-                + "may be compacted at once."
-        )
+        Command delete = new("delete", "Deletes the quota of a prefix. Its keys stay.")
         {
             prefix.Text,
             prefix.IsBase64,
@@ -126,7 +122,8 @@ internal static class QuotaCommand
         return delete;
     }
 
-    private static long? ParseSize(string? text)
+    /// <summary>Reads a size such as 10MiB; null for none.</summary>
+    public static long? ParseSize(string? text)
     {
         if (text is null)
         {

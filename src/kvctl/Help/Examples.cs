@@ -70,6 +70,9 @@ internal static class Examples
         # Find the revision that deleted many keys
         kvctl log --min-deletes 100
 
+        # See what one account changed, with the values
+        kvctl log config/ --author ci --patch
+
         # Show what changed in the last ten minutes
         kvctl diff config/ --from 10m
 
@@ -90,6 +93,18 @@ internal static class Examples
 
         # Delete the history that is older than seven days
         kvctl compact 7d
+
+        # Erase the old values of a secret
+        kvctl compact 0s --prefix config/db/password
+
+        # Keep the changes of a prefix, whatever else is written
+        kvctl retention set config/ 90d
+
+        # Show how far back each retention reaches
+        kvctl retention list
+
+        # Let a prefix share the history of all keys again
+        kvctl retention delete config/
 
         # Create a lease that expires after a minute without renewal
         kvctl lease grant 60s

@@ -168,7 +168,7 @@ internal sealed class BackupRevert(Session session, KeyRange range) : IRevert
     {
         try
         {
-            return Moment.FromRevision(await MomentOption.ResolveAsync(session, moment, cancellationToken));
+            return Moment.FromRevision(await MomentOption.ResolveAsync(session, range, moment, cancellationToken));
         }
         catch (RaftStoreException old) when (old.Code is RaftStoreErrorCode.Compacted or RaftStoreErrorCode.TimeInDoubt)
         {

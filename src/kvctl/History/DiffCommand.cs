@@ -35,8 +35,8 @@ internal static class DiffCommand
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             KeyRange range = KeyRange.Prefix(session.PrefixBytes(prefix.GetValue(session) ?? ""));
-            long first = await MomentOption.ResolveAsync(session, from.GetValue(session)!, cancellationToken);
-            long last = await to.ResolveAsync(session, cancellationToken)
+            long first = await MomentOption.ResolveAsync(session, range, from.GetValue(session)!, cancellationToken);
+            long last = await to.ResolveAsync(session, range, cancellationToken)
                 ?? (await session.Client.History.ResolveAsync(null, session.Consistency, cancellationToken)).Revision;
             bool isSummary = summary.GetValue(session);
             DiffOptions options = new()

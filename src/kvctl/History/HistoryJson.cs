@@ -10,6 +10,9 @@ namespace RaftStore.Kvctl.History;
 internal sealed record RevisionOutput(long Revision, long Puts, long Deletes, IEnumerable<ChangeOutput> Changes)
     : AuthoredOutput
 {
+    /// <summary>With <c>--patch</c>: the keys whose values the revision changed.</summary>
+    public List<DifferenceOutput>? Patch { get; init; }
+
     public static RevisionOutput Of(RevisionSummary revision) =>
         Of(
             new RevisionOutput(

@@ -48,8 +48,15 @@ internal sealed class HistoryRevert(IHistoryClient history, KeyRange range, Reve
             To = Moment.FromRevision(preview.To),
             PageSize = preview.Leased > 0 ? ListOptions.MaxPageSize : Math.Min(count, ListOptions.MaxPageSize),
         };
+
+        // The history of other keys may not reach as far back.
         return history
-            .DiffAsync(range, Moment.FromRevision(undone ?? preview.Revision), options, cancellationToken)
+            .DiffAsync(
+                preview.CommonPrefix is { } common ? KeyRange.Prefix(common) : range,
+                Moment.FromRevision(undone ?? preview.Revision),
+                options,
+                cancellationToken
+            )
             .Where(change => change is { Before: null or { Lease: 0 }, After: null or { Lease: 0 } });
     }
 

@@ -11,7 +11,7 @@ namespace RaftStore.Kvctl.History;
 /// The log of one key, with its values. Each version leads to the one before it, so this need not search the changes of
 /// the whole store, and it finds a value whose revision has been compacted.
 /// </summary>
-internal sealed class KeyHistory(Session session, ReadOnlyMemory<byte> key)
+internal sealed class KeyHistory(Session session, ReadOnlyMemory<byte> key, bool withValues)
 {
     /// <summary>True if the listing ended because earlier revisions are compacted.</summary>
     public bool IsCompacted { get; private set; }
@@ -49,16 +49,18 @@ internal sealed class KeyHistory(Session session, ReadOnlyMemory<byte> key)
         IsCompacted = true;
     }
 
-    private static string ToText(StoreEntry? entry, long revision, ChangeInfo? info)
+    private string ToText(StoreEntry? entry, long revision, ChangeInfo? info)
     {
-        string version = entry is null ? "deleted\t" : $"{entry.Version}\t{TerminalEscaper.Line(entry.Value.Span)}";
-        return $"{revision}\t{version}\t{ChangeFormat.Time(info)}\t{ChangeFormat.Author(info)}\n";
+        string version = entry is null
+            ? "deleted\t"
+            : $"{entry.Version}\t{TerminalEscaper.Line(withValues ? entry.Value.Span : [])}";
+        return $"{revision}\t{version}\t{ChangeFormat.Time(info)}\t{ChangeFormat.Author(info)}{ChangeFormat.Why(info, "\t")}\n";
     }
 
-    private static string ToJson(StoreEntry? entry, long revision, ChangeInfo? info) =>
+    private string ToJson(StoreEntry? entry, long revision, ChangeInfo? info) =>
         entry is null
             ? Json.Serialize(AuthoredOutput.Of(new DeletionOutput(revision), info), KeysJson.Default.DeletionOutput)
-            : Json.Serialize(AuthoredOutput.Of(ItemOutput.Of(entry), info), KeysJson.Default.ItemOutput);
+            : Json.Serialize(AuthoredOutput.Of(ItemOutput.Of(entry, withValues), info), KeysJson.Default.ItemOutput);
 
     /// <summary>The key at a revision; null if that revision is compacted.</summary>
     private async Task<GetResult?> ReadAsync(long? revision, CancellationToken cancellationToken)

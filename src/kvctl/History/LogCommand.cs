@@ -7,7 +7,13 @@ namespace RaftStore.Kvctl.History;
 
 /// <summary>One revision in a log.</summary>
 /// <param name="Output">Its text, or its JSON with <c>-o json</c>.</param>
-internal readonly record struct LogLine(long Revision, ChangeInfo? Info, string Output);
+/// <param name="Patch">The differences to print after it; null for none.</param>
+internal readonly record struct LogLine(
+    long Revision,
+    ChangeInfo? Info,
+    string Output,
+    IAsyncEnumerable<EntryDifference>? Patch = null
+);
 
 /// <summary>
 /// Lists who changed what and when, newest first: <c>kvctl log</c> for a prefix, and <c>kvctl history</c> for one key
@@ -39,10 +45,12 @@ internal sealed class LogCommand
             "--min-deletes",
             "Show only the revisions that deleted at least this many keys."
         );
+        var author = new TextOption("--author", "NAME", "Show only the revisions of this user or token.");
+        var patch = new FlagOption("--patch", "Show each revision's differences too, as kvctl diff does.");
         var command = new Command(
             "log",
-            "Lists who changed what and when, newest first. Each revision has its number, its time in UTC, its author and its "
-                + "changes. A question mark follows a time that is in doubt. To take back revision 42, run kvctl undo 42."
+            "Lists who changed what and when, newest first. Each revision has its number, its time in UTC, its author, its "
+                + "changes and its message. A question mark follows a time that is in doubt. To take back revision 42, run kvctl undo 42."
         )
         {
             prefix,
@@ -51,24 +59,36 @@ internal sealed class LogCommand
             log._limit,
             changes,
             deletes,
+            author,
+            patch,
         };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             string text = prefix.GetValue(session) ?? "";
             KeyRange range = KeyRange.Prefix(session.PrefixBytes(text));
-            Bounds bounds = await log.ResolveAsync(session, cancellationToken);
+            Bounds bounds = await log.ResolveAsync(session, range, cancellationToken);
             LogOptions options = new()
             {
                 Since = bounds.Since is { } since ? Moment.FromRevision(since) : null,
                 Until = bounds.Until is { } until ? Moment.FromRevision(until) : null,
                 MaxChanges = changes.GetRequiredValue(session),
                 MinDeletes = deletes.GetValue(session) ?? 0,
+                Author = author.GetValue(session),
                 PageSize = (int)Math.Min(bounds.Limit, ListOptions.MaxPageSize),
                 Consistency = session.Consistency,
             };
             IAsyncEnumerable<LogLine> lines = session
                 .Client.History.LogAsync(range, options, cancellationToken)
-                .Select(one => ToLine(session, one, text));
+                .Select(
+                    (one, token) =>
+                        ToLineAsync(
+                            session,
+                            one,
+                            text,
+                            patch.GetValue(session) ? PatchOf(session, one, range, cancellationToken) : null,
+                            token
+                        )
+                );
             long count = await PrintAsync(session, lines, bounds.Limit, jsonName: "revisions", jsonEnd: () => "");
             if (count == bounds.Limit)
             {
@@ -81,7 +101,7 @@ internal sealed class LogCommand
             if (bounds.Since is null)
             {
                 compacted = (
-                    await session.Client.History.ResolveAsync(null, session.Consistency, cancellationToken)
+                    await session.Client.History.ResolveAsync(range, null, session.Consistency, cancellationToken)
                 ).CompactedRevision;
             }
 
@@ -102,22 +122,24 @@ internal sealed class LogCommand
     {
         LogCommand log = new();
         var key = new TextArgument("KEY", "The key.");
+        var keysOnly = new FlagOption("--keys-only", "Leave out the values.");
         var command = new Command(
             "history",
             "Prints the log of one key, with its values. Each line has a revision, a version or 'deleted', the value, the "
-                + "time and the author, separated by tabs."
+                + "time, the author and any message, separated by tabs."
         )
         {
             key,
             log._since,
             log._until,
             log._limit,
+            keysOnly,
         };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             string name = key.GetValue(session);
-            KeyHistory history = new(session, Session.KeyBytes("key", name));
-            Bounds bounds = await log.ResolveAsync(session, cancellationToken);
+            KeyHistory history = new(session, Session.KeyBytes("key", name), withValues: !keysOnly.GetValue(session));
+            Bounds bounds = await log.ResolveAsync(session, KeyRange.Only(name), cancellationToken);
             IAsyncEnumerable<LogLine> lines = history.ListAsync(bounds.Since, bounds.Until, cancellationToken);
             long count = await PrintAsync(session, lines, bounds.Limit, "versions", () =>
                 $",\"compacted\":{(history.IsCompacted ? "true" : "false")}"
@@ -139,12 +161,12 @@ internal sealed class LogCommand
         return command;
     }
 
-    private async Task<Bounds> ResolveAsync(Session session, CancellationToken cancellationToken)
+    private async Task<Bounds> ResolveAsync(Session session, KeyRange range, CancellationToken cancellationToken)
     {
         long limit = _limit.GetValue(session)
             ?? (session.Io.IsOutputTerminal && !session.IsJson ? TerminalRevisions : long.MaxValue);
-        long? since = await _since.ResolveAsync(session, cancellationToken);
-        long? until = await _until.ResolveAsync(session, cancellationToken);
+        long? since = await _since.ResolveAsync(session, range, cancellationToken);
+        long? until = await _until.ResolveAsync(session, range, cancellationToken);
         if (since > until)
         {
             throw new UsageException("--since must come before --until");
@@ -174,6 +196,11 @@ internal sealed class LogCommand
             oldest = line.Revision;
             doubts.Add(line.Revision, line.Info);
             print(line.Output);
+            if (line.Patch is { } patch)
+            {
+                await DiffPrinter.PrintAsync(session.Io, patch, withValues: true);
+            }
+
             if (++count == limit)
             {
                 break;
@@ -191,14 +218,43 @@ internal sealed class LogCommand
         return count;
     }
 
-    private static LogLine ToLine(Session session, RevisionSummary revision, string prefix) =>
-        new(
-            revision.Revision,
-            revision.Info,
-            session.IsJson
-                ? Json.Serialize(RevisionOutput.Of(revision), HistoryJson.Default.RevisionOutput)
-                : ToText(revision, prefix)
+    /// <summary>The differences that one revision made in a range. They are read when they are enumerated.</summary>
+    private static IAsyncEnumerable<EntryDifference> PatchOf(
+        Session session,
+        RevisionSummary revision,
+        KeyRange range,
+        CancellationToken cancellationToken
+    ) =>
+        session.Client.History.DiffAsync(
+            revision is { Changes: [var only] } && revision.Puts + revision.Deletes == 1
+                ? KeyRange.Only(only.Key)
+                : range,
+            Moment.FromRevision(revision.Revision - 1),
+            new() { To = Moment.FromRevision(revision.Revision), Consistency = session.Consistency },
+            cancellationToken
         );
+
+    private static async ValueTask<LogLine> ToLineAsync(
+        Session session,
+        RevisionSummary revision,
+        string prefix,
+        IAsyncEnumerable<EntryDifference>? patch,
+        CancellationToken cancellationToken
+    )
+    {
+        if (!session.IsJson)
+        {
+            return new(revision.Revision, revision.Info, ToText(revision, prefix), patch);
+        }
+
+        RevisionOutput output = RevisionOutput.Of(revision) with
+        {
+            Patch = patch is null
+                ? null
+                : await patch.Select(one => DifferenceOutput.Of(one, withValues: true)).ToListAsync(cancellationToken),
+        };
+        return new(revision.Revision, revision.Info, Json.Serialize(output, HistoryJson.Default.RevisionOutput));
+    }
 
     private static string ToText(RevisionSummary revision, string prefix)
     {
@@ -211,14 +267,15 @@ internal sealed class LogCommand
             ),
         ];
         long omitted = revision.Puts + revision.Deletes - lines.Length;
+        string why = ChangeFormat.Why(revision.Info, "  ");
         if (omitted == 0 && lines is [var only])
         {
-            return head + only;
+            return $"{head}{only[..^1]}{why}\n";
         }
 
         string body = string.Concat(lines.Select(line => "    " + line));
         string hints = omitted == 0 ? "" : Hints(revision, prefix, omitted);
-        return $"{head}{Counts(revision)}\n{body}{hints}";
+        return $"{head}{Counts(revision)}{why}\n{body}{hints}";
     }
 
     private static string Counts(RevisionSummary revision)

@@ -60,6 +60,7 @@ internal sealed class RevertCommand
             revert._fromBackup,
         };
         revert._archive.AddTo(command);
+        command.Add(SharedOptions.Message());
         command.SetAction(isWrite: true, revert.RunAsync);
         return command;
     }
@@ -80,6 +81,7 @@ internal sealed class RevertCommand
             undo._dryRun,
             undo._yes,
         };
+        command.Add(SharedOptions.Message());
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             long revision = Numbers.InRange(number.Name, session.Parsed.GetValue(number), min: 1L);
@@ -126,7 +128,9 @@ internal sealed class RevertCommand
                 return await ConfirmRevertAsync(session, backup, cancellationToken);
             }
 
-            Moment revision = Moment.FromRevision(await MomentOption.ResolveAsync(session, to, cancellationToken));
+            Moment revision = Moment.FromRevision(
+                await MomentOption.ResolveAsync(session, range, to, cancellationToken)
+            );
             RevertResult preview = await session.Client.History.PreviewRevertAsync(range, revision, cancellationToken);
             return await ConfirmRevertAsync(
                 session,

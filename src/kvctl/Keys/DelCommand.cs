@@ -33,6 +33,7 @@ internal static class DelCommand
         };
         command.Aliases.Add("delete");
         command.Aliases.Add("rm");
+        command.Add(SharedOptions.Message());
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             string? name = key.GetValue(session);

@@ -32,6 +32,7 @@ internal sealed class EditCommand
             edit._key,
             edit._yes,
         };
+        command.Add(SharedOptions.Message());
         command.SetAction(isWrite: true, edit.RunAsync);
         return command;
     }

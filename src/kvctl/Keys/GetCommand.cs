@@ -70,7 +70,12 @@ internal static class GetCommand
                 Consistency = session.Consistency,
                 MinRevision = Math.Max(minRevision.GetValue(session) ?? 0, found ?? 0),
                 MaxStaleness = maxStaleness.GetValue(session),
-                Revision = found ?? await at.ResolveAsync(session, cancellationToken),
+                Revision = found
+                    ?? await at.ResolveAsync(
+                        session,
+                        KeyRange.Only(Session.KeyBytes("key", key.GetValue(session))),
+                        cancellationToken
+                    ),
                 WithLastChange = true,
             };
             return await RunAsync(session, key.GetValue(session), read, meta.GetValue(session), cancellationToken);
@@ -204,7 +209,10 @@ internal static class GetCommand
                 mod revision     {item.ModRevision}
                 version          {item.Version}
                 time             {ChangeFormat.Time(item.LastChange)}
-                author           {ChangeFormat.Author(item.LastChange)}
+                author           {ChangeFormat.Author(item.LastChange)}{ChangeFormat.Why(
+                    item.LastChange,
+                    "\nwhy              "
+                )}
                 store revision   {result.Revision}
 
                 """

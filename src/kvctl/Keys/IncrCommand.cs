@@ -28,6 +28,7 @@ internal static class IncrCommand
             amount,
             ttl,
         };
+        command.Add(SharedOptions.Message());
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             long sum = await session.Client.IncrementAsync(

@@ -37,6 +37,12 @@ internal abstract record AuthoredOutput
 
     public string? AuthorKind { get; init; }
 
+    public string? Message { get; init; }
+
+    public long? Undid { get; init; }
+
+    public long? RevertedTo { get; init; }
+
     /// <summary>Adds the time and the author.</summary>
     /// <param name="info">Null if they are unknown.</param>
     public static T Of<T>(T output, ChangeInfo? info)
@@ -47,6 +53,9 @@ internal abstract record AuthoredOutput
             TimeInDoubt = ChangeFormat.IsInDoubt(info) ? true : null,
             Author = info?.Author ?? ChangeFormat.Unknown,
             AuthorKind = info?.AuthorKind ?? ChangeFormat.Unknown,
+            Message = info?.Message,
+            Undid = info?.Undid > 0 ? info.Undid : null,
+            RevertedTo = info?.RevertedTo > 0 ? info.RevertedTo : null,
         };
 }
 
@@ -97,7 +106,12 @@ internal sealed record EventOutput(string Type, ItemOutput Item);
 
 internal sealed record IncrOutput(long Value);
 
-internal sealed record CompactOutput(bool AlreadyCompacted);
+internal sealed record CompactOutput(
+    string[] Spared,
+    long? Revision = null,
+    long? CompactedRevision = null,
+    bool? AlreadyCompacted = null
+);
 
 [JsonSourceGenerationOptions(
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,

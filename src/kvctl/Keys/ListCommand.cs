@@ -54,7 +54,7 @@ internal static class ListCommand
                 Consistency = session.Consistency,
                 Reverse = reverse.GetValue(session),
                 Limit = limit.GetValue(session),
-                Revision = await at.ResolveAsync(session, cancellationToken),
+                Revision = await at.ResolveAsync(session, range, cancellationToken),
             };
             return count.GetValue(session)
                 ? await CountAsync(session, range, options, cancellationToken)

@@ -48,6 +48,7 @@ internal static class PutCommand
             once,
         };
         command.Aliases.Add("set");
+        command.Add(SharedOptions.Message());
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             WriteCondition condition = Condition(session.Parsed.GetValue(ifRevision), ifAbsent.GetValue(session));

@@ -30,6 +30,7 @@ internal static class TxnCommand
         {
             file,
         };
+        command.Add(SharedOptions.Message());
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             string path = file.GetValue(session);

@@ -74,7 +74,7 @@ internal static class WatchCommand
                 {
                     null => null,
                     { Revision: { } revision } => Numbers.InRange(from.Name, revision, min: 1L),
-                    var time => await MomentOption.ResolveAsync(session, time, cancellationToken) + 1,
+                    var time => await MomentOption.ResolveAsync(session, KeyRange.All, time, cancellationToken) + 1,
                 },
             };
             KeyRange range = (name, common) switch

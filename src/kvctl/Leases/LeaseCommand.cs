@@ -134,6 +134,7 @@ internal static class LeaseCommand
     {
         TextArgument id = IdArgument();
         var command = new Command("revoke", "Revokes a lease and deletes its keys.") { id };
+        command.Add(SharedOptions.Message());
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             long lease = ParseId(id.GetValue(session));

@@ -23,12 +23,13 @@ internal static class CopyCommand
             at,
         };
         options.AddTo(command);
+        command.Add(SharedOptions.Message());
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             options.Check(session);
             byte[] source = FileFormat.AsFolder(session, session.PrefixBytes(from.GetValue(session)));
             byte[] target = FileFormat.AsFolder(session, session.PrefixBytes(to.GetValue(session)));
-            long? revision = await at.ResolveAsync(session, cancellationToken);
+            long? revision = await at.ResolveAsync(session, KeyRange.Prefix(source), cancellationToken);
             bool isRollback = revision is not null && source.SequenceEqual(target);
             if (target is [] || ((source.StartsWith(target) || target.StartsWith(source)) && !isRollback))
             {

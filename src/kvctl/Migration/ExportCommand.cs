@@ -58,7 +58,7 @@ internal static class ExportCommand
             List<StoreEntry> settings = [];
             long keys = 0;
             ProgressTimer progress = new();
-            long? revision = await at.ResolveAsync(session, cancellationToken);
+            long? revision = await at.ResolveAsync(session, KeyRange.Prefix(common), cancellationToken);
             await foreach (StoreEntry item in ListPermanentAsync(session, common, revision, cancellationToken))
             {
                 if (FileFormat.HasSettings(chosen))

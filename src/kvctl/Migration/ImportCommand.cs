@@ -43,6 +43,7 @@ internal static class ImportCommand
         ReleaseOptions options = new();
         var command = new Command("import", Description) { files, format, prefix };
         options.AddTo(command);
+        command.Add(SharedOptions.Message());
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             options.Check(session);

@@ -40,8 +40,14 @@ internal sealed class MomentOption : Option<string?>
     /// <summary>
     /// Finds the revision of a moment, and warns if the leader's clock is ahead. Only a time needs a request.
     /// </summary>
+    /// <param name="range">The keys for which the revision is needed.</param>
     /// <exception cref="RaftStoreException">The time is compacted or in doubt.</exception>
-    public static async Task<long> ResolveAsync(Session session, Moment moment, CancellationToken cancellationToken)
+    public static async Task<long> ResolveAsync(
+        Session session,
+        KeyRange range,
+        Moment moment,
+        CancellationToken cancellationToken
+    )
     {
         if (moment.Revision is { } revision)
         {
@@ -49,6 +55,7 @@ internal sealed class MomentOption : Option<string?>
         }
 
         ResolvedMoment found = await session.Client.History.ResolveAsync(
+            range,
             moment,
             session.Consistency,
             cancellationToken
@@ -74,6 +81,6 @@ internal sealed class MomentOption : Option<string?>
     /// <summary>The moment's revision; null if the option is absent.</summary>
     /// <exception cref="UsageException">The value is not a moment, or is in the future.</exception>
     /// <exception cref="RaftStoreException">The time is compacted or in doubt.</exception>
-    public async Task<long?> ResolveAsync(Session session, CancellationToken cancellationToken) =>
-        GetValue(session) is { } moment ? await ResolveAsync(session, moment, cancellationToken) : null;
+    public async Task<long?> ResolveAsync(Session session, KeyRange range, CancellationToken cancellationToken) =>
+        GetValue(session) is { } moment ? await ResolveAsync(session, range, moment, cancellationToken) : null;
 }

@@ -42,7 +42,7 @@ internal static class OptionScope
                         or "settings"
                         or "check",
                     ]
-                    or ["quota", "list"]
+                    or ["quota" or "retention", "list"]
                     or ["snapshot", "save"],
 
             // The other options say how to reach a cluster, so they do not apply to a command that only uses files.

@@ -110,6 +110,7 @@ internal static class RequestErrors
             "undo" or "revert" => "check the newest change (kvctl log)",
             "settings set" => "check the settings (kvctl settings)",
             "quota set" or "quota delete" => "check the quotas (kvctl quota list)",
+            "retention set" or "retention delete" => "look at kvctl retention list",
             "lease grant" or "lease revoke" => "look at kvctl lease list",
             "auth apply" or "issuer add" or "issuer map" or "issuer unmap" or "issuer delete" =>
                 "check the result (kvctl auth export)",
@@ -137,7 +138,7 @@ internal static class RequestErrors
             { Code: RaftStoreErrorCode.Compacted } when command == "revert" =>
                 " If the nodes take backups, add --from-backup with their --backup-to.",
             { Code: RaftStoreErrorCode.Compacted } when command == "undo" =>
-                " An undo needs the revision before it. See kvctl revert --from-backup.",
+                " An undo needs the revision before it. If a retention has that, add --prefix. Or see kvctl revert --from-backup.",
             { Code: RaftStoreErrorCode.ConditionFailed } when command == "undo" =>
                 " To take back the later changes too, use kvctl revert.",
             { Status: 403 } when command == "undo" => " With --prefix, you may be able to undo a part of the revision.",

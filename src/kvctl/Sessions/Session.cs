@@ -1,3 +1,4 @@
+using System.CommandLine.Parsing;
 using System.Diagnostics;
 using System.Net.Http.Headers;
 using System.Net.Security;
@@ -19,6 +20,7 @@ internal sealed class Session : IDisposable
 
     private const int MaxKeyBytes = Kv.HardLimits.MaxKeyBytes;
 
+    private readonly string? _message;
     private RaftStoreClient? _client;
 
     /// <summary>True if standard output carries a file, so that results must go to standard error.</summary>
@@ -33,6 +35,12 @@ internal sealed class Session : IDisposable
     {
         Parsed = parsed;
         Io = io;
+        _message = (parsed.GetResult("--message") as OptionResult)?.GetValueOrDefault<string>();
+        if (Utf8Bytes("message", _message ?? "").Length > Kv.ChangeNote.MaxMessageBytes)
+        {
+            throw new UsageException($"--message may have {Kv.ChangeNote.MaxMessageBytes} bytes; shorten it");
+        }
+
         IsJson = options.IsJson(parsed);
         Consistency = options.Consistency(parsed);
         Timeout = options.Timeout(parsed, io);
@@ -93,13 +101,20 @@ internal sealed class Session : IDisposable
     /// <summary>Whether the endpoints come from a saved context.</summary>
     public bool IsContext { get; }
 
-    public RaftStoreClient Client =>
-        _client ??= Connect(options =>
+    /// <summary>The client, whose writes carry the command's <c>--message</c>.</summary>
+    public RaftStoreClient Client
+    {
+        get
         {
-            options.EndpointsAreGuesses = !HasExplicitEndpoints;
-            options.ClusterId = ClusterId;
-            options.Fence = ReadFence();
-        });
+            _client ??= Connect(options =>
+            {
+                options.EndpointsAreGuesses = !HasExplicitEndpoints;
+                options.ClusterId = ClusterId;
+                options.Fence = ReadFence();
+            });
+            return _message is null ? _client : _client.WithMessage(_message);
+        }
+    }
 
     /// <summary>Whether the command has begun to talk to the cluster.</summary>
     public bool HasClient => _client is not null;

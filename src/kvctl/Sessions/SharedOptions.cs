@@ -7,6 +7,15 @@ internal static class SharedOptions
     public static MomentOption At(string what) =>
         new("--at", $"{what} as of this revision, age (10m) or time (2026-03-01T12:00:00Z).", "--revision");
 
+    /// <summary>The message of a command that changes keys. <see cref="Session.Client"/> sends it.</summary>
+    public static TextOption Message() =>
+        new(
+            "--message",
+            "TEXT",
+            "Say why, such as a commit id; at most 256 bytes. The log shows it beside the author.",
+            "-m"
+        );
+
     public static NumberOption<long> Limit(string description) => new("--limit", description) { Min = 1 };
 
     /// <summary>The time to live of a key or a token.</summary>

@@ -29,6 +29,18 @@ internal static class ChangeFormat
     public static string Author(ChangeInfo? info) =>
         info is null ? Unknown : TerminalEscaper.Line(info.Author) + (info.AuthorKind == "token" ? " (token)" : "");
 
+    /// <summary>
+    /// What a change took back, and its escaped message after a separator; empty if there is neither. The message is
+    /// in quotes, so that it cannot pass for what the store has recorded.
+    /// </summary>
+    public static string Why(ChangeInfo? info, string separator)
+    {
+        string undo = info?.Undid > 0 ? $"undoes {info.Undid} " : "";
+        string revert = info?.RevertedTo > 0 ? $"reverts to {info.RevertedTo} " : "";
+        string why = undo + revert + (info?.Message is { } message ? $"\"{TerminalEscaper.Line(message)}\"" : "");
+        return why.Length == 0 ? "" : separator + why.TrimEnd();
+    }
+
     public static string Name(KeyChangeKind kind) =>
         kind switch
         {

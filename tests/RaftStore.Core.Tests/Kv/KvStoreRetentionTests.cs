@@ -161,10 +161,10 @@ public sealed class KvStoreRetentionTests
         Assert.Equal(new KvResult(KvStatus.Done, 21, 0, 0, null), result);
         KvView after = store.Current;
         Assert.Equal((16, 21, 4), (after.CompactedRevision, after.Revision, state.DroppedRevision));
-        Assert.Equal(RevisionAvailability.Compacted, after.ReadabilityOf(15));
-        Assert.Equal(RevisionAvailability.Readable, after.ReadabilityOf(16));
-        Assert.Equal(RevisionAvailability.Readable, after.ReadabilityOf(21));
-        Assert.Equal(RevisionAvailability.Future, after.ReadabilityOf(22));
+        Assert.Equal(RevisionAvailability.Compacted, after.Past.Of(range: default, 15));
+        Assert.Equal(RevisionAvailability.Readable, after.Past.Of(range: default, 16));
+        Assert.Equal(RevisionAvailability.Readable, after.Past.Of(range: default, 21));
+        Assert.Equal(RevisionAvailability.Future, after.Past.Of(range: default, 22));
         Assert.Throws<ArgumentOutOfRangeException>(() => after.TryGet("odd"u8, 15, out _));
         Assert.True(store.HasBacklog());
 

@@ -375,13 +375,47 @@ public sealed class BrowserTests
             .ToContainTextAsync(["users/003/name", "60 keys written", "undone", "60 writes"]);
         await browser.CheckLooksAsync("story");
         await browser.Page.EvaluateAsync("hash => location.hash = hash", undo);
-        await Expect(browser.Page.GetByRole(AriaRole.Status)).ToContainTextAsync("got their old values back");
+        await Expect(browser.Page.GetByRole(AriaRole.Status))
+            .ToContainTextAsync($"was undone in revision {revision + 1}");
 
-        // If the page cannot see that the keys came back, it only says why it cannot undo.
-        await node.Http.DeleteAsync("users/000/name");
-        await browser.Page.ReloadAsync();
+        // After an undo of a part, the page only says why it cannot undo.
+        await SendAsync(node, "DELETE /v1/kv?prefix=users/", null);
+        await SendAsync(node, "POST /v1/revert?prefix=users/00", $$"""{"undo":{{revision + 3}}}""");
+        await browser.Page.EvaluateAsync(
+            "hash => location.hash = hash",
+            undo.Replace($"{revision}", $"{revision + 3}")
+        );
         await Expect(browser.Page.GetByRole(AriaRole.Alert)).ToContainTextAsync("has changed the key");
         await Expect(browser.Button("Try again")).ToHaveCountAsync(0);
+    }
+
+    [Fact]
+    public async Task Changes_OfARetainedPrefixAfterACompaction_ShowMessagesAsTextAndCanBeUndone()
+    {
+        const string Message = "<img src=x> 100%";
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(1);
+        TestNode node = cluster.Nodes[0];
+        using Client.RaftStoreClient client = new(node.ClientAddress);
+        await client.Maintenance.SetRetentionAsync("config/", TimeSpan.FromDays(1));
+        await client.PutAsync("config/color", "blue");
+        await client.WithMessage(Message).PutAsync("config/color", "red");
+        await client.Maintenance.CompactAsync((await client.PutAsync("other", "1")).Revision);
+
+        await using Browser browser = await Browser.OpenAsync(node);
+        await browser.FollowAsync("Changes");
+        await browser.Page.GetByLabel("Prefix").FillAsync("config/");
+        await browser.Button("Filter").ClickAsync();
+        ILocator rows = browser.Card("Changes").Locator(".feed > li");
+        await Expect(rows).ToContainTextAsync([Message, "revision 2"]);
+        await browser.CheckLooksAsync("message");
+        await rows.First.GetByRole(AriaRole.Link, new() { Name = "Undo" }).ClickAsync();
+        await browser.Button("Revert…").ClickAsync();
+        await browser.Button("Yes, change 1 key").ClickAsync();
+        await Expect(browser.Page.GetByRole(AriaRole.Status)).ToBeVisibleAsync();
+
+        await browser.Page.EvaluateAsync("location.hash = '#/keys?prefix=config/&key=config/color'");
+        await Expect(browser.Card("History").Locator(".history > li"))
+            .ToContainTextAsync(["undoes revision 3", Message, "created"]);
     }
 
     [Fact]
@@ -408,9 +442,9 @@ public sealed class BrowserTests
             .ToContainTextAsync(["7 earlier repeats", "config/url", "service:00", "12 keys deleted", "service:…"]);
 
         // One key of twelve is back. A row asks again and again, unless it has found that its deletion is undone.
-        for (int i = 0; i < 5; i++)
+        for (int i = 0; i < 2; i++)
         {
-            await browser.Page.WaitForResponseAsync(response => response.Url.Contains("v1/diff"));
+            await browser.Page.WaitForResponseAsync(response => response.Url.Contains("changes=0"));
         }
 
         await Expect(rows.Nth(3)).Not.ToContainTextAsync("undone");

@@ -124,6 +124,32 @@ public sealed class GoldenDataTests : IDisposable
     }
 
     [Theory]
+    [InlineData("retention set ada/ 1d")]
+    [InlineData("compact 1 --prefix ada/")]
+    [InlineData("put new 1 --message why")]
+    public async Task History_ThatVersion19CannotDecode_IsRefusedUntilTheUpgradeIsFinalized(string line)
+    {
+        string golden = Unpack(19);
+        using IRunningProgram process = Start(
+            Path.Combine(golden, "data"),
+            "--data-key-file",
+            Path.Combine(golden, "key")
+        );
+        await _cluster.HoldsAsync("it is ready", Node.Http.IsReadyAsync);
+
+        (await RunAsync(line)).AssertReports(2, "kvctl upgrade finalize");
+        (await RunAsync("upgrade finalize")).AssertOk();
+        (await RunAsync(line)).AssertOk();
+
+        Task<Shell.Ran> RunAsync(string command) =>
+            Shell.RunAsync(
+                $"{command} --user root --timeout 2m --endpoints {Node.ClientAddress}".Split(' '),
+                [],
+                environment: name => name == "KVCTL_PASSWORD" ? "secret" : null
+            );
+    }
+
+    [Theory]
     [InlineData(129, "")]
     [InlineData(1, """{"prefix":"new/","target":"unchangedSince","op":"=","value":1}""")]
     public async Task Transaction_ThatVersion19CannotDecode_IsRefusedUntilTheUpgradeIsFinalized(

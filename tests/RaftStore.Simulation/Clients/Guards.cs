@@ -18,6 +18,9 @@ internal static class Guards
     public static ReadOnlyMemory<byte> Fenced(string name, long token, ReadOnlySpan<byte> command) =>
         Change(command, guard => guard with { Lock = name, Token = token });
 
+    public static ReadOnlyMemory<byte> Saying(string message, ReadOnlySpan<byte> command) =>
+        Change(command, guard => guard with { Message = message });
+
     private static ReadOnlyMemory<byte> Change(ReadOnlySpan<byte> command, Func<WriteGuard, WriteGuard> change)
     {
         if (CommandLayout.TryRead(command, out GuardedCommand guarded))

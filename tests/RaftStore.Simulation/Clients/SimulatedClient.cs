@@ -161,8 +161,9 @@ internal sealed class SimulatedClient(SimulatedWorld world, Workload workload, i
                 _begun = request.Revision;
                 world.Coverage.Hit("read served at its minimum revision");
                 break;
-            case RequestKind.ReadPast when view.ReadabilityOf(request.Revision) != RevisionAvailability.Readable:
-                world.Coverage.Hit($"past revision refused as {view.ReadabilityOf(request.Revision)}");
+            case RequestKind.ReadPast
+                when view.Past.Of(range: default, request.Revision) != RevisionAvailability.Readable:
+                world.Coverage.Hit($"past revision refused as {view.Past.Of(range: default, request.Revision)}");
                 Workload.CheckCompacted(view, _compactedAtBegin);
                 return true;
             case RequestKind.ReadPast:

@@ -68,6 +68,9 @@ internal sealed record Scenario(
     public static Scenario Leases { get; } =
         new("leases", 20, UsualParts, LeaseScenario.Draw, LeaseScenario.Run, CoveragePoints.OfLeases);
 
+    public static Scenario Retention { get; } =
+        new("retention", 12, UsualParts, RetentionScenario.Draw, RetentionScenario.Run, CoveragePoints.OfRetention);
+
     public static Scenario Backups { get; } =
         new(
             "backups",
@@ -99,7 +102,7 @@ internal sealed record Scenario(
         );
 
     public static IReadOnlyList<Scenario> All { get; } =
-    [Cluster, Deployment, Healing, Succession, Leases, Backups, Client, Etcd];
+    [Cluster, Deployment, Healing, Succession, Leases, Retention, Backups, Client, Etcd];
 
     public static Scenario? Find(string name) => All.FirstOrDefault(scenario => scenario.Name == name);
 

@@ -21,8 +21,8 @@ internal sealed class EtcdKvService(LocalNode node, KvService store, FairQueuing
         // A plain get of one key is the common case. It skips the range cursor, and responds on the event loop.
         bool isSingleKey = request.RangeEnd.IsEmpty && query is { IsSimple: true, CountOnly: false, KeysOnly: false };
         ReadOutcome read = isSingleKey
-            ? await store.ReadAsync(call.Service, ConstraintsOf(request), ContinuationThread.EventLoop)
-            : await store.ScanAsync(call.Service, ConstraintsOf(request));
+            ? await store.ReadAsync(call.Service, ConstraintsOf(request, query), ContinuationThread.EventLoop)
+            : await store.ScanAsync(call.Service, ConstraintsOf(request, query));
         KvReader reader = read.Reader ?? throw ErrorOf(call, query, read.Problem!);
         RangeResponse? response = null;
         try
@@ -84,7 +84,7 @@ internal sealed class EtcdKvService(LocalNode node, KvService store, FairQueuing
             throw new RpcException(new Status(StatusCode.Unimplemented, $"RangeStream does not support {what}"));
         }
 
-        using ReadOutcome read = await store.ScanAsync(call.Service, ConstraintsOf(request));
+        using ReadOutcome read = await store.ScanAsync(call.Service, ConstraintsOf(request, query));
         RangeCursor cursor = (read.Reader ?? throw ErrorOf(call, query, read.Problem!)).Read(query);
         PageBounds all = await cursor.MeasureAsync(call.Http!);
         if (
@@ -276,8 +276,13 @@ internal sealed class EtcdKvService(LocalNode node, KvService store, FairQueuing
         return EtcdErrors.Of(isSafeToShow ? problem : Authorizer.Refuse(isAuthenticated: true));
     }
 
-    private static ReadConstraints ConstraintsOf(RangeRequest request) =>
-        new(request.Serializable, Revision: request.Revision > 0 ? request.Revision : null) { ReadsKeys = true };
+    private static ReadConstraints ConstraintsOf(RangeRequest request, in RangeQuery query) =>
+        new(request.Serializable, Revision: request.Revision > 0 ? request.Revision : null)
+        {
+            ReadsKeys = true,
+            Range = query.Range,
+            IsShared = true,
+        };
 
     /// <summary>
     /// Releases the reader. If the response still has items to read from the store, the reader stays open until the

@@ -148,7 +148,7 @@ internal sealed class EtcdMaintenanceService(
         long? revision = request.Revision <= 0 ? null : request.Revision;
         using ReadOutcome read = await store.ReadAsync(
             call.Service,
-            new ReadConstraints(IsStale: true, Revision: revision) { ReadsKeys = true }
+            new ReadConstraints(IsStale: true, Revision: revision) { ReadsKeys = true, IsShared = true }
         );
         EtcdErrors.ThrowIfAny(read.Problem);
         KvView view = read.View!;

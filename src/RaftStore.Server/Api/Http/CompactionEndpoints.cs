@@ -21,13 +21,19 @@ internal sealed class CompactionEndpoints(KvService store, CommonHeaders common)
 
     private async ValueTask<Problem?> CompactAsync(HttpContext context, ApiRequest request, CompactRequest body)
     {
-        if (body.Revision < 0)
+        if (body is { Revision: < 0 } or { Prefix: "" })
         {
-            return JsonBody.Invalid("'revision' must not be negative.");
+            return JsonBody.Invalid("'revision' must not be negative, and 'prefix' must not be empty.");
         }
 
         request.Audit?.NoteAbout($"compact to {body.Revision}");
-        ChangeOutcome outcome = await store.WriteAsync(request.Call, new CompactCommand(body.Revision));
+        byte[] prefix = Encoding.UTF8.GetBytes(body.Prefix ?? "");
+        if (prefix.Length > 0 && await RetentionEndpoints.CheckAsync(store, request, prefix) is { } refused)
+        {
+            return refused;
+        }
+
+        ChangeOutcome outcome = await store.WriteAsync(request.Call, new CompactCommand(body.Revision, prefix));
         return outcome.Problem
             ?? common.WriteJson(
                 context.Response,

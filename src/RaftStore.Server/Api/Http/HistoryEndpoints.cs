@@ -57,7 +57,14 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
             context,
             request,
             KeyQuery.Find.Check(request.Target),
-            read => new(Respond(context, history.Find(read, AtMoment.Of(request.Target)), read.View!.Revision)),
+            read =>
+                new(
+                    Respond(
+                        context,
+                        history.Find(read, KeyQuery.RangeOf(request.Target), AtMoment.Of(request.Target)),
+                        read.View!.Revision
+                    )
+                ),
             ignoresAt: true
         );
 
@@ -73,7 +80,8 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
                 Until.Of(target),
                 (int?)Limit.Of(target) ?? DefaultRevisions,
                 (int?)Changes.Of(target) ?? DefaultChanges,
-                MinDeletes.Of(target) ?? 0
+                MinDeletes.Of(target) ?? 0,
+                Parameters.Author.Of(target) is { } name ? System.Text.Encoding.UTF8.GetString(name) : null
             );
             return Respond(context, await history.ListAsync(context.ScanCall(), read, query), read.View!.Revision);
         });

@@ -26,7 +26,11 @@ internal static class InspectionRead
             return malformed;
         }
 
-        ReadConstraints constraints = KeyQuery.ConstraintsOf(request.Target) with { IsInspection = true };
+        ReadConstraints constraints = KeyQuery.ConstraintsOf(request.Target) with
+        {
+            IsInspection = true,
+            Range = KeyQuery.RangeOf(request.Target),
+        };
         if (ignoresAt)
         {
             constraints = constraints with { At = null };

@@ -48,10 +48,13 @@ internal sealed record KeyQuery(string Purpose, Parameter[] Rows)
         [Key, Prefix, Start, End, FromRevision, Previous, KeysOnly, Filter, Parameters.Encoding, Progress, LastEventId]
     );
 
-    public static readonly KeyQuery Find = new("the revision of a moment", [AtMoment, .. Freshness]);
+    public static readonly KeyQuery Find = new(
+        "the revision of a moment",
+        [Key, Prefix, Start, End, AtMoment, .. Freshness]
+    );
     public static readonly KeyQuery Log = new(
         "a list of changes",
-        [Key, Prefix, Start, End, Since, Until, Limit, Changes, MinDeletes, .. Freshness]
+        [Key, Prefix, Start, End, Since, Until, Limit, Changes, MinDeletes, Parameters.Author, .. Freshness]
     );
     public static readonly KeyQuery Diff = new(
         "a diff",

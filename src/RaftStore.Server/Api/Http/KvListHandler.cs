@@ -42,7 +42,7 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
             }
         }
 
-        ReadConstraints constraints = KeyQuery.ConstraintsOf(target);
+        ReadConstraints constraints = KeyQuery.ConstraintsOf(target) with { Range = range };
         if (cursorText is not null)
         {
             if (constraints.Revision is { } requested && requested != cursor.Revision)

@@ -34,6 +34,11 @@ internal sealed class KvReadHandler(KvService store, CommonHeaders common)
         }
 
         ReadConstraints constraints = KeyQuery.ConstraintsOf(request.Target) with { ReadsKeys = true };
+        if (constraints is not { Revision: null, At: null })
+        {
+            constraints = constraints with { Range = KvRange.Only(request.Key) };
+        }
+
         using ReadOutcome read = await store.ReadAsync(request.Call, constraints, ContinuationThread.EventLoop);
         if (SetStaleness(context.Response, read) is { } refused)
         {
@@ -196,6 +201,15 @@ internal sealed class KvReadHandler(KvService store, CommonHeaders common)
                 ? $"{kind}:{Uri.EscapeDataString(author.Name)}"
                 : kind;
             headers["RaftStore-Time"] = Contracts.Moment.Format(time);
+            if (view.NoteOf(revision) is { } note)
+            {
+                // A null value sets no header.
+                headers[WriteGuardHeaders.MessageHeader] = note.Message is null
+                    ? null
+                    : Uri.EscapeDataString(note.Message);
+                headers["RaftStore-Undid"] = note.Undid == 0 ? null : $"{note.Undid}";
+                headers["RaftStore-Reverted-To"] = note.RevertedTo == 0 ? null : $"{note.RevertedTo}";
+            }
         }
     }
 

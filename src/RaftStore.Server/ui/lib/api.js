@@ -50,6 +50,9 @@ export async function readKey(key, at) {
       timeInDoubt: header('Time-In-Doubt') !== null,
       author: name ? decodeURIComponent(name) : authorKind,
       authorKind,
+      message: decodeURIComponent(header('Message') ?? ''),
+      undid: header('Undid'),
+      revertedTo: header('Reverted-To'),
     };
   } catch (error) {
     if (error.type !== 'key-not-found') throw error;

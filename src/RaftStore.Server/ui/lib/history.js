@@ -11,14 +11,11 @@ const UNITS_MS = { ms: 1, s: 1e3, m: 6e4, h: 36e5, d: 864e5 };
 const MAX_PAGES = 10;
 const MAX_PAGE_REVISIONS = 1000;
 
-/** A deletion does not count as undone if more keys of its prefix have changed since. */
-const MAX_OTHER_CHANGES = 1000;
-
 /** A large revert can outlast several request timeouts. After this many attempts, the user decides whether to go on. */
 const MAX_ATTEMPTS = 10;
 
-/** The revision of what a user typed. An age counts from the browser's clock, because a node's clock may be the wrong one. */
-export async function findRevision(text) {
+/** The revision of what a user typed, for a prefix. An age counts from the browser's clock, because a node's clock may be the wrong one. */
+export async function findRevision(text, prefix) {
   const ageMs = [...text.matchAll(/(\d+) ?(ms|s|m|h|d)/g)].reduce((sum, [, amount, unit]) => sum + amount * UNITS_MS[unit], 0);
   const when = /^(\d+ ?(ms|s|m|h|d) ?)+$/.test(text) ? Math.max(0, Date.now() - ageMs)
     : /^\d\d?:\d\d(:\d\d)?$/.test(text) ? Date.parse(`${new Date().toDateString()} ${text}`)
@@ -27,7 +24,7 @@ export async function findRevision(text) {
     throw new Error('Give a revision (42), an age (90s, 10m, 2h or 7d), or a local time (14:30, or 2026-03-01 14:30:05).');
   }
   if (when > Date.now()) throw new Error('That time is in the future. For an earlier day, add the date: 2026-03-01 14:30.');
-  return (await read('v1/revision', { at: Number.isNaN(when) ? text : new Date(when).toISOString() })).revision;
+  return (await read('v1/revision', { prefix64: toBase64Url(prefix), at: Number.isNaN(when) ? text : new Date(when).toISOString() })).revision;
 }
 
 /** Keeps the newest revisions that fit in `limit` rows. `rowsOf` names the row of each revision in a list. */
@@ -72,22 +69,10 @@ export async function extendLog(log, query, rows) {
   return { ...log, revisions: [...log.revisions, ...older.revisions], next: older.next, since: older.since };
 }
 
-/** True if all keys that a revision has deleted got their old values back. `change` is an entry of the log. */
-export async function isUndone({ revision, puts, changes: [first], commonPrefix }) {
-  if (puts > 0 || first.type !== 'delete') return false;
-  const encode = key => toBase64Url(atob(key).slice(0, MAX_PREFIX_BYTES));
-  const { items: [recreated] } = await read('v1/kv', { prefix64: encode(first.key), limit: 1, keys_only: true });
-  if (!recreated || recreated.lease || recreated.createRevision < revision) return false;
-
-  // A deleted key differs if it is missing, or was created again with another value.
-  const isLost = ({ before, after }) => before && (!after || after.createRevision > revision);
-  const areBackAt = async to => {
-    const page = await read('v1/diff', { prefix64: encode(commonPrefix ?? first.key), from: revision - 1, to, limit: MAX_OTHER_CHANGES, keys_only: true });
-    return !page.cursor && !page.changes.some(isLost);
-  };
-
-  // An undo brings all keys back at once, and later edits do not matter. A revert from a backup may take many revisions.
-  return await areBackAt(recreated.createRevision) || areBackAt(undefined);
+/** The revision that undid a revision of a prefix as a whole; undefined if none did. */
+export async function findUndo(prefix, revision) {
+  const { revisions } = await read('v1/changes', { prefix64: toBase64Url(prefix), since: revision - 1, until: revision, changes: 0 });
+  return revisions[0]?.undoneBy;
 }
 
 /** Carries out a preview, and retries while the outcome is unknown. The preview keeps the idempotency key until the outcome is known, also for a later call.

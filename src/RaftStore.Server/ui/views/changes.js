@@ -1,9 +1,9 @@
 // Who changed what, and when; the undo of a revision, and the revert of a prefix.
 import { html, useState } from '../lib/preact.js';
-import { get, read } from '../lib/api.js';
+import { get } from '../lib/api.js';
 import { parseKey, showKey, toBase64Url } from '../lib/bytes.js';
 import { count, number } from '../lib/format.js';
-import { applyRevert, isUndone } from '../lib/history.js';
+import { applyRevert, findUndo } from '../lib/history.js';
 import { link, useAction, usePoll } from '../lib/hooks.js';
 import { Card, Empty, Failure } from './components.js';
 import { Feed, LARGE_DELETION_KEYS } from './feed.js';
@@ -45,7 +45,7 @@ function Revert({ prefix, to, undo, isReadOnly }) {
       setRefused(preview);
     }
   });
-  if (undo && previewError?.status === 412) return html`<${Overtaken} prefix=${prefix} query=${query} undo=${undo} error=${previewError} />`;
+  if (undo && previewError?.status === 412) return html`<${Overtaken} prefix=${prefix} undo=${undo} error=${previewError} />`;
   return done ? html`<${Reverted} prefix=${prefix} ...${done} />` : html`
     ${refused && html`
       <p class="notice warn" role="alert">
@@ -63,19 +63,10 @@ function Revert({ prefix, to, undo, isReadOnly }) {
 }
 
 /** A key of the revision has changed since, so trying again cannot help. That later change may have been an undo. */
-function Overtaken({ prefix, query, undo, error }) {
-  const result = usePoll(async () => {
-    const { revisions } = await read('v1/changes', { ...query, since: undo - 1, until: undo, changes: 1 });
-    return revisions.length > 0 && isUndone(revisions[0]);
-  }, null);
-  if (result.data) {
-    return html`
-      <p class="notice good" role="status">
-        The keys${prefix && ` under ${showKey(prefix)}`} that revision ${undo} deleted, and that you may read, <b>got their old values back.</b>
-        They may have been changed or deleted since.
-      </p>`;
-  }
-  return (result.data === false || result.error) && html`<${Failure} error=${error} />`;
+function Overtaken({ prefix, undo, error }) {
+  const result = usePoll(async () => await findUndo(prefix, undo) ?? 0, null);
+  if (result.data) return html`<p class="notice good" role="status">Revision ${undo} <b>was undone</b> in revision ${result.data}.</p>`;
+  return (result.data === 0 || result.error) && html`<${Failure} error=${error} />`;
 }
 
 function Preview({ prefix, revision, to, puts, deletes, leased, leasedKeys, isUndo, busy, isReadOnly, onConfirm }) {

@@ -2,10 +2,10 @@
 import { html, useRef, useState } from '../lib/preact.js';
 import { showKey, toBase64Url } from '../lib/bytes.js';
 import { count } from '../lib/format.js';
-import { extendLog, isUndone, MAX_PREFIX_BYTES, readLog, refreshLog } from '../lib/history.js';
+import { extendLog, findUndo, MAX_PREFIX_BYTES, readLog, refreshLog } from '../lib/history.js';
 import { link, repeat, useAction, useTask } from '../lib/hooks.js';
 import { Badge, Card, Empty, Failure } from './components.js';
-import { Author, Differences, DoubtNote, When } from './history.js';
+import { Author, Differences, DoubtNote, When, Why } from './history.js';
 import { keyLink } from './usage.js';
 
 /** A few edits by hand each keep their row. */
@@ -23,8 +23,8 @@ const nameOf = ({ changes: [first], commonPrefix }) => atob(commonPrefix ?? firs
 const folderOf = name => name.replace(/[^/:]*$/, '');
 
 /** The same for revisions whose rows would differ only in number and time. */
-const likenessOf = ({ changes: [first], commonPrefix, puts, deletes, authorKind, author }) =>
-  [first.type, first.key, commonPrefix, puts, deletes, authorKind, author].join();
+const likenessOf = ({ changes: [first], commonPrefix, puts, deletes, authorKind, author, message, undid, revertedTo }) =>
+  [first.type, first.key, commonPrefix, puts, deletes, authorKind, author, undid, revertedTo, message].join();
 
 /** Names the row of each revision. One author's run of writes below one top-level prefix is one row, and so are repeats. Other changes may lie between.
  * `repeats` collects the likenesses that have repeated, because a list that is cut to its rows may no longer show that. */
@@ -36,7 +36,7 @@ function foldedRowsOf(revisions, repeats) {
   const latest = new Map();
   const runs = revisions.map(one => {
     const top = nameOf(one).match(/^\/?[^/:]+[/:]/)?.[0];
-    const writer = [one.authorKind, one.author, top].join();
+    const writer = [one.authorKind, one.author, top, one.undid, one.revertedTo, one.message].join();
 
     // The writes before and after a deletion are two stories.
     if (one.deletes > 0) latest.delete(writer);
@@ -117,7 +117,7 @@ function Run({ change }) {
     <li>
       <header>
         <${Badge} tone="good">${count(run.reduce((sum, one) => sum + one.puts, 0), 'write')}<//>
-        <${Author} ...${change} /><span class="muted">revisions ${oldest} to ${revision}</span><${When} ...${change} />
+        <${Author} ...${change} /><span class="muted">revisions ${oldest} to ${revision}</span><${When} ...${change} /><${Why} ...${change} />
       </header>
       <div class="summary">
         <span class="grow"><a class="key" href=${keyLink(prefix, true)}>${showKey(prefix)}…</a></span>
@@ -131,13 +131,16 @@ function Run({ change }) {
 function Revision({ change, onOpen }) {
   const { revision, puts, deletes, changes: [first], repeats } = change;
   const [isOpen, setIsOpen] = useState(false);
-  const [wasUndone, setWasUndone] = useState(false);
-  useTask(signal => {
-    if (deletes >= LARGE_DELETION_KEYS && !wasUndone) repeat(async () => setWasUndone(await isUndone(change).catch(() => false)), 5000, signal);
-  }, [wasUndone]);
+  const [undoneBy, setUndoneBy] = useState(change.undoneBy);
   const isOneKey = puts + deletes === 1;
   const name = nameOf(change);
   const prefix = name.slice(0, MAX_PREFIX_BYTES);
+
+  // A list reads only what is new, and that of large deletions does not show their undos.
+  useTask(signal => {
+    if (deletes < LARGE_DELETION_KEYS || undoneBy) return;
+    repeat(async () => setUndoneBy(await findUndo(prefix, revision).catch(() => undefined)), 5000, signal);
+  }, [undoneBy]);
   const toggle = () => {
     onOpen();
     setIsOpen(!isOpen);
@@ -145,10 +148,10 @@ function Revision({ change, onOpen }) {
   return html`
     <li>
       <header>
-        ${deletes > 0 && html`<${Badge} tone=${wasUndone ? '' : 'bad'}>${count(deletes, 'key')} ${first.type === 'expire' ? 'expired' : 'deleted'}<//>`}
-        ${wasUndone && html`<${Badge} tone="good">undone<//>`}
+        ${deletes > 0 && html`<${Badge} tone=${undoneBy ? '' : 'bad'}>${count(deletes, 'key')} ${first.type === 'expire' ? 'expired' : 'deleted'}<//>`}
+        ${undoneBy && html`<${Badge} tone="good">undone in revision ${undoneBy}<//>`}
         ${puts > 0 && html`<${Badge} tone="good">${count(puts, 'key')} written<//>`}
-        <${Author} ...${change} /><span class="muted">revision ${revision}</span><${When} ...${change} />
+        <${Author} ...${change} /><span class="muted">revision ${revision}</span><${When} ...${change} /><${Why} ...${change} />
       </header>
       <div class="summary">
         <span class="grow">
@@ -157,7 +160,7 @@ function Revision({ change, onOpen }) {
         ${repeats && html`<a href=${link('changes', { prefix: showKey(prefix), until: revision, unfolded: 1 })}>${count(repeats, 'earlier repeat')}</a>`}
         <button class="plain" aria-expanded=${isOpen} onClick=${toggle}>${isOpen ? 'Hide diff' : 'Diff'}</button>
         <a href=${isOneKey ? keyLink(prefix, false, revision - 1) : keyLink(folderOf(prefix), true, revision - 1)}>Before</a>
-        ${!wasUndone && html`<a href=${link('changes', { prefix: showKey(prefix), undo: revision })}>Undo…</a>`}
+        ${!undoneBy && html`<a href=${link('changes', { prefix: showKey(prefix), undo: revision })}>Undo…</a>`}
       </div>
       ${isOpen && html`<${Differences} prefix=${prefix} from=${revision - 1} to=${revision} />`}
     </li>`;

@@ -1,7 +1,7 @@
 // What the pages about the past share: times, authors, moments and diffs.
 import { html, useState } from '../lib/preact.js';
 import { read } from '../lib/api.js';
-import { fromBase64, showKey, showName, toBase64Url } from '../lib/bytes.js';
+import { fromBase64, parseKey, showKey, showName, toBase64Url } from '../lib/bytes.js';
 import { ago, time as localTime } from '../lib/format.js';
 import { findRevision } from '../lib/history.js';
 import { link, useAction, usePoll } from '../lib/hooks.js';
@@ -27,17 +27,24 @@ export const Author = ({ author = 'unknown', authorKind = 'unknown' }) => author
   ? html`<i class="muted" title=${CAUSES[authorKind]}>${author}</i>`
   : html`<span><span class="muted">${authorKind}</span> <b>${showName(author)}</b></span>`;
 
-/** Asks for a moment, and for a prefix unless that is undefined. Then it opens `linkTo({ at, prefix })`. `at` is a revision, so the link stays valid. */
+/** What a change took back, as the store has recorded it, and its author's message. */
+export const Why = ({ message, undid, revertedTo }) => html`
+  ${undid && html`<${Badge} tone="accent">undoes revision ${undid}<//>`}
+  ${revertedTo && html`<${Badge} tone="accent">reverts to revision ${revertedTo}<//>`}
+  ${message && html`<q class="message">${message}</q>`}`;
+
+/** Asks for a moment, and for a prefix unless that is undefined; `folder` then names the keys that matter.
+ * Then it opens `linkTo({ at, prefix })`. `at` is a revision, so the link stays valid. */
 export const MomentForm = props => html`<${MomentFields} key="${props.at} ${props.prefix}" ...${props} />`;
 
-function MomentFields({ label, action, at = '', prefix, isRequired, linkTo }) {
+function MomentFields({ label, action, at = '', prefix, folder, isRequired, linkTo }) {
   const [run, { busy, error }] = useAction();
   const [fields, setFields] = useState({ at, prefix });
   const edit = ({ target }) => setFields({ ...fields, [target.name]: target.value });
   const submit = event => {
     event.preventDefault();
     const text = fields.at.trim();
-    run(async () => location.assign(linkTo({ ...fields, at: text && String(await findRevision(text)) })));
+    run(async () => location.assign(linkTo({ ...fields, at: text && String(await findRevision(text, parseKey(fields.prefix ?? folder))) })));
   };
   return html`
     <form class="fields" onSubmit=${submit}>

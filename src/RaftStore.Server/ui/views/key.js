@@ -5,7 +5,7 @@ import { asText, showKey, toBase64Url } from '../lib/bytes.js';
 import { size } from '../lib/format.js';
 import { link, repeat, useAction, useTask } from '../lib/hooks.js';
 import { Badge, Card, Empty, Failure, Loaded } from './components.js';
-import { Author, DoubtNote, When } from './history.js';
+import { Author, DoubtNote, When, Why } from './history.js';
 import { Diff, Editor, Value } from './value.js';
 
 const PAGE = 10;
@@ -98,7 +98,7 @@ const Facts = ({ bytes, version, revision, created, lease, ...change }) => html`
     <div><dt>Version</dt><dd>${version}</dd></div>
     <div><dt>Modified</dt><dd>revision ${revision}</dd></div>
     <div><dt>Time</dt><dd><${When} ...${change} /></dd></div>
-    <div><dt>Author</dt><dd><${Author} ...${change} /></dd></div>
+    <div><dt>Author</dt><dd><${Author} ...${change} /> <${Why} ...${change} /></dd></div>
     <div><dt>Created</dt><dd>revision ${created}</dd></div>
     ${lease && html`<div><dt>Lease</dt><dd><a href=${link('locks', { lease })}>${lease}</a></dd></div>`}
   </dl>`;
@@ -113,7 +113,7 @@ function History({ versions, isCompacted, wanted, onMore, onRestore }) {
             <header>
               <b>Revision ${revision}</b>
               <${Badge} tone=${!bytes ? 'bad' : version === 1 ? 'good' : ''}>${!bytes ? 'deleted' : version === 1 ? 'created' : `version ${version}`}<//>
-              <${Author} ...${change} /><${When} ...${change} />
+              <${Author} ...${change} /><${When} ...${change} /><${Why} ...${change} />
               ${bytes && i > 0 && onRestore && html`<button class="plain" onClick=${() => onRestore(bytes)}>Restore…</button>`}
             </header>
             ${bytes && (showsDiffs && versions[i + 1]?.bytes ? html`<${Diff} before=${versions[i + 1].bytes} after=${bytes} />`

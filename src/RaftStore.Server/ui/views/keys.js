@@ -41,7 +41,7 @@ export function Keys({ parameters: { prefix = '', key, at, ...now } }) {
     <div class="grid browser ${key || create ? 'has-detail' : ''}">
       <${Card} title="Keys" actions=${actions}>
         <${Search} prefix=${prefix} at=${at} />
-        <${MomentForm} label="As of" action="Go" at=${at} linkTo=${fields => link('keys', { prefix, key, at: fields.at })} />
+        <${MomentForm} label="As of" action="Go" folder=${prefix} at=${at} linkTo=${fields => link('keys', { prefix, key, at: fields.at })} />
         <${Level} key="${at} ${prefix}" prefix=${parseKey(prefix)} at=${at} selected=${key} changes=${changes} />
         ${prefix && html`<${Matches} key="matches ${changes} ${at} ${prefix}" prefix=${parseKey(prefix)} at=${at} selected=${key} />`}
       <//>
@@ -55,7 +55,7 @@ export function Keys({ parameters: { prefix = '', key, at, ...now } }) {
 }
 
 function Past({ prefix, selected, at }) {
-  const { data } = usePoll(() => read('v1/revision', { at }), null);
+  const { data } = usePoll(() => read('v1/revision', { prefix64: toBase64Url(parseKey(prefix)), at }), null);
   return html`
     <div class="notice warn actions" role="status">
       <span class="grow">

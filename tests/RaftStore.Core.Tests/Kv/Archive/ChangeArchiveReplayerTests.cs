@@ -25,7 +25,7 @@ public sealed class ChangeArchiveReplayerTests
 
     [Fact]
     public void Replay_AnyLogToAnyRevision_GivesTheKeysOfThatRevision() =>
-        Step.Logs(CommandGenerators.Small.Any, Gen.Bool)
+        Step.Logs(CommandGenerators.Small.Any.Where(command => !IsErasure(command)), Gen.Bool)
             .Sample(AssertEveryRevision, iter: 150, threads: 1, print: Step.Print);
 
     [Fact]
@@ -525,6 +525,13 @@ public sealed class ChangeArchiveReplayerTests
         }
     }
 
+    /// <summary>An erasure of changes that are not archived needs a new backup; see <c>RetentionModelTests</c>.</summary>
+    private static bool IsErasure(byte[] command) =>
+        CommandLayout.TryRead(
+            CommandLayout.TryRead(command, out GuardedCommand guarded) ? guarded.Inner : command,
+            out CompactCommand compact
+        ) && !compact.Prefix.IsEmpty;
+
     /// <summary>Replays the lists, and asserts that nothing is in doubt.</summary>
     private static KvView Restore(
         byte[] backup,
@@ -554,6 +561,7 @@ public sealed class ChangeArchiveReplayerTests
         KvStore store = SnapshotBytes.Load(backup);
         ChangeArchiveReplayer replayer = new(store, target);
         _ = lists.All(list => replayer.Apply(Reader(list)));
+        replayer.Finish();
         return (store.Current, replayer);
     }
 

@@ -74,7 +74,10 @@ public sealed class CompressedPutTests : IDisposable
             )
         );
         Assert.Equal(-bytes, GrowthBy(DeleteCommand.Encode("k"u8)));
-        Assert.Equal(bytes, GrowthBy(new RevertCommand("k"u8.ToArray(), revision).Encode().Span));
+        Assert.Equal(
+            bytes + new ChangeNote(Message: null).ChargedBytes,
+            GrowthBy(new RevertCommand("k"u8.ToArray(), revision).Encode().Span)
+        );
         Assert.Equal(HalfRandom, ValueOf("k"));
         SnapshotBytes.AssertSame(_store.Current, SnapshotBytes.Reload(_store).Current);
     }

@@ -71,6 +71,11 @@ public sealed class KvCommandTests
             }
         ).ToBytes(),
         new LoginCommand(new Kv.Tables.LoginSession(1, 2, 3, 4), 5).ToBytes(),
+        new SetRetentionCommand("a/"u8.ToArray(), AgeMs: 1, MaxBytes: 258).ToBytes(),
+        new CompactCommand(Revision: 258, "a/"u8.ToArray()).ToBytes(),
+        GuardedCommand
+            .Encode(default, DeleteCommand.Encode("k"u8), new WriteGuard(null, 0, null, 0, "wh\u00FF"))
+            .ToArray(),
         new SetClockCommand(TimeMs: 0x0102030405, IdleMs: 3).ToBytes(),
         new RevertCommand("a/"u8.ToArray(), To: 1, UnchangedSince: 258, RevertScope.Key).ToBytes(),
         new SetQuotaCommand("a/"u8.ToArray(), MaxBytes: 258).ToBytes(),
@@ -87,6 +92,21 @@ public sealed class KvCommandTests
         );
         Assert.Equal("01010101" + "01000000" + "0807060504030201" + "00000000" + "6B", Convert.ToHexString(Samples[1]));
     }
+
+    [Fact]
+    public void RetentionErasureAndMessage_Encoded_HaveGoldenBytes() =>
+        Assert.Equal(
+            [
+                "1B010000" + "02000000" + "0100000000000000" + "0201000000000000" + "612F",
+                "04010000" + "02000000" + "0201000000000000" + "612F",
+                "0F012000"
+                    + "0000000000000000"
+                    + "0400"
+                    + "7768C3BF"
+                    + Convert.ToHexString(DeleteCommand.Encode("k"u8)),
+            ],
+            Samples[^6..^3].Select(Convert.ToHexString)
+        );
 
     [Fact]
     public void Delete_Encoded_HasGoldenBytes()
@@ -344,6 +364,7 @@ public sealed class KvCommandTests
                 24 => Read<RevertCommand>(sample).ToBytes(),
                 25 => Read<CheckpointLeasesCommand>(sample).ToBytes(),
                 26 => Read<IncrementCommand>(sample).ToBytes(),
+                27 => Read<SetRetentionCommand>(sample).ToBytes(),
                 _ => Read<ExpireLeasesCommand>(sample).ToBytes(),
             }
         );
@@ -368,7 +389,7 @@ public sealed class KvCommandTests
             );
         }
 
-        static byte[] Compact(byte[] sample) => CompactCommand.Encode(Read<CompactCommand>(sample).Revision);
+        static byte[] Compact(byte[] sample) => Read<CompactCommand>(sample).ToBytes();
 
         static byte[] Settings(byte[] sample)
         {
@@ -492,7 +513,7 @@ public sealed class KvCommandTests
                     // A renewal needs memory for its list of leases, a change of roles for them, and the others for a
                     // name, key or prefix.
                     count +=
-                        sample[0] is 9 or 12 or 13 or 14 or 15 or 17 or 22 or 24 or 26
+                        sample[0] is 4 or 9 or 12 or 13 or 14 or 15 or 17 or 22 or 24 or 26 or 27
                         || KvCommand.Check(sample) is null
                             ? 1
                             : 0;

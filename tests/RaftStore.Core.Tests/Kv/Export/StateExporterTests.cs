@@ -104,7 +104,7 @@ public sealed class StateExporterTests
     private static void Apply(KvStore store, long timeMs, ReadOnlySpan<byte> command) =>
         store.ApplyNext(command, timeMs);
 
-    private static (KvStore Store, KvSnapshotInfo Facts) Copy(KvReader reader, Action betweenSteps)
+    internal static (KvStore Store, KvSnapshotInfo Facts) Copy(KvReader reader, Action betweenSteps)
     {
         using StateExporter exporter = new(reader);
         (List<StoredItem> items, ArrayBufferWriter<byte> annex) = ([], new());

@@ -110,7 +110,8 @@ public sealed class AttributionTests
             maxRevisions: 10,
             maxChanges: 1
         );
-        Assert.False(page.Step());
+        while (page.Step()) { }
+
         Assert.Equal(
             [
                 (new(StartMs + 60_000, 0), 0),

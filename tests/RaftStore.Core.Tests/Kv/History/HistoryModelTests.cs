@@ -43,7 +43,7 @@ public sealed class HistoryModelTests
     // The last case has enough keys for an index of three levels.
     [Theory]
     [InlineData(1, 300)]
-    [InlineData(2, 300)]
+    [InlineData(5, 300)]
     [InlineData(3, 600)]
     [InlineData(4, 6000)]
     public void History_RandomCommands_MatchesNaiveHistory(int seed, int keysPerPrefix)

@@ -34,6 +34,53 @@ public sealed class PageCostTests
         }
     }
 
+    [Theory]
+    [InlineData(2000)]
+    [InlineData(200_000)]
+    public void ChangeLogPage_QuietPrefix_CostsOnlyItsOwnChanges(int others)
+    {
+        // Key 1 changes five times, far apart.
+        using KvStore store = Fill(
+            Enumerable.Range(0, others).Select(number => number % (others / 5) == 0 ? 1 : 1000 + (number % 5000))
+        );
+        using KvReader reader = store.OpenReader()!;
+        ChangeLogPage page = new(
+            reader,
+            KvRange.Prefix(Bytes.Numbered("key", 1)),
+            since: 0,
+            reader.View.Revision,
+            maxRevisions: 100,
+            maxChanges: 10
+        );
+
+        Assert.InRange(CountSteps(page.Step), 1, 10);
+        Assert.Equal((5, null), (page.Revisions.Count, page.Next));
+    }
+
+    [Fact]
+    public void ChangeLogPage_MoreRevisionsThanOneSearchKeeps_ListsEachOnce()
+    {
+        using KvStore store = Fill(Enumerable.Range(0, 60_000).Select(number => number % 20 == 0 ? 1 : 2));
+        using KvReader reader = store.OpenReader()!;
+        List<long> listed = [];
+        for (long? until = reader.View.Revision; until is not null; )
+        {
+            ChangeLogPage page = new(
+                reader,
+                KvRange.Only(Bytes.Numbered("key", 1)),
+                since: 0,
+                until.Value,
+                maxRevisions: 5000,
+                maxChanges: 0
+            );
+            CountSteps(page.Step);
+            listed.AddRange(page.Revisions.Select(one => one.Revision));
+            until = page.Next;
+        }
+
+        Assert.Equal(Enumerable.Range(0, 3000).Select(number => 2L + (20 * number)).Reverse(), listed);
+    }
+
     [Fact]
     public void DiffPage_OneChangeAmongManyKeys_SkipsTheUnchangedOnes()
     {

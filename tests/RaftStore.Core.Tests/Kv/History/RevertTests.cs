@@ -183,7 +183,12 @@ public sealed class RevertTests
         // An entry that lowers the quota would also drop the history.
         _store.State.Limits = View.Limits with
         {
-            QuotaBytes = View.LiveBytes + AtTarget.Length - AfterMistake.Length + spareBytes,
+            QuotaBytes =
+                View.LiveBytes
+                + AtTarget.Length
+                - AfterMistake.Length
+                + new ChangeNote(Message: null).ChargedBytes
+                + spareBytes,
             HistoryPercent = 90,
         };
 
@@ -224,8 +229,9 @@ public sealed class RevertTests
         Put("p/2", Incompressible.Text(1000));
         long deletion = Apply(new DeleteRangeCommand(KvRange.Prefix(Bytes.Of("p/"))).ToBytes()).Revision;
 
-        // The store has room for the deletion's history and one restored key. The older history may go.
-        long quotaBytes = View.LiveBytes + (2 * (keyBytes + KvLimits.TombstoneBytes)) + keyBytes + spareBytes;
+        // The store has room for the deletion's history and one restored key with its note. The older history may go.
+        int restoredBytes = keyBytes + new ChangeNote(Message: null).ChargedBytes;
+        long quotaBytes = View.LiveBytes + (2 * (keyBytes + KvLimits.TombstoneBytes)) + restoredBytes + spareBytes;
         _store.State.Limits = View.Limits with { QuotaBytes = quotaBytes, HistoryPercent = 90 };
         RevertCommand part = isUndo
             ? RevertCommand.Undo(Bytes.Of("p/1"), deletion)

@@ -192,7 +192,7 @@ public sealed class VersionStoreTests : IDisposable
 
     private void ReclaimBefore(long revision)
     {
-        while (_store.HasEventsBefore(revision))
+        while (_store.CanReclaim(revision, index: 0))
         {
             _store.ReclaimOldestEvent();
         }

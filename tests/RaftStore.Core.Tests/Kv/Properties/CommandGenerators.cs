@@ -125,6 +125,18 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
             )
             .Where(command => KvCommand.Check(command) is null);
 
+    /// <summary>Sets, changes and deletes retentions that are soon too small, and erases prefixes.</summary>
+    private static Gen<byte[]> Retention =>
+        Gen.Select(
+            Gen.OneOf("", "a", "a\0", "b").Select(Bytes.Of),
+            Gen.Long[0, 8],
+            Gen.Bool,
+            (prefix, number, erases) =>
+                erases
+                    ? new CompactCommand(number, prefix).ToBytes()
+                    : new SetRetentionCommand(prefix, AgeMs: number * 1000, MaxBytes: number * 50).ToBytes()
+        );
+
     /// <summary>Requests about leases, locks and their keys.</summary>
     internal Gen<byte[]> Coordination =>
         Gen.Frequency(
@@ -193,7 +205,8 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
                         (1, DeleteRange),
                         (3, Transaction(depth: 2)),
                         (1, Administration),
-                        (1, Revert)
+                        (1, Revert),
+                        (1, Retention)
                     )
                 )
             ),
@@ -310,7 +323,7 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
     private Gen<byte[]> Administration =>
         Gen.OneOf(
             Quota,
-            Positive.Select(CompactCommand.Encode),
+            Positive.Select(revision => CompactCommand.Encode(revision)),
             Gen.OneOf(1, 6, BumpRevisionCommand.MaxRevision)
                 .Select(revision => new BumpRevisionCommand(revision).ToBytes()),
             Gen.Select(Gen.OneOf([.. KvSetting.All]), Gen.Int[0, 2], (setting, end) =>
@@ -355,7 +368,15 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
             (1, Positive)
         );
         Gen<byte[]> fenced = Gen.Frequency(
-            (12, request),
+            (10, request),
+            (
+                2,
+                Gen.Select(
+                    request,
+                    Gen.OneOf("x", new string('\u00E9', ChangeNote.MaxMessageBytes / 2)),
+                    (inner, message) => Guards.Saying(message, inner).ToArray()
+                )
+            ),
             (
                 1,
                 Gen.Select(request, Lock, Positive, (inner, name, token) => Guards.Fenced(name, token, inner).ToArray())
