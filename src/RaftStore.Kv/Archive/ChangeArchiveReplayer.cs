@@ -128,7 +128,7 @@ public sealed class ChangeArchiveReplayer
         {
             // A retention that was set within this list must keep the list's changes.
             _state.Clock.Use(changes.Tables.Get<ClockTable>().History);
-            UseRetentions(changes, mayShorten: false);
+            UseRetentions(changes, mayShorten: header.Revision < _target.Revision && header.TimeMs <= _target.TimeMs);
         }
 
         ArchivedChange? next = ApplyUpToTarget(changes);
@@ -386,8 +386,12 @@ public sealed class ChangeArchiveReplayer
                 wanted.Range.Start,
                 Math.Max(wanted.AgeMs, own?.AgeMs ?? 0),
                 Math.Max(wanted.MaxBytes, own?.MaxBytes ?? 0),
-                wanted
+                isForced: true
             );
+            if (mayShorten)
+            {
+                history.DropAsFarAs(wanted);
+            }
         }
 
         foreach (

@@ -113,7 +113,11 @@ public readonly record struct RevertCommand(
     internal IChangeScan? Scan(VersionStore store, HistoryBounds past, out long cost)
     {
         cost = 0;
-        if (IsWholeRevision ? past.IsSkipped(To) : past.Of(Range, To) == RevisionAvailability.Compacted)
+        if (
+            IsWholeRevision
+                ? To < past.Compacted && past.Retentions.Count == 0
+                : past.Of(Range, To) == RevisionAvailability.Compacted
+        )
         {
             return null;
         }
@@ -123,21 +127,17 @@ public readonly record struct RevertCommand(
             return new DiffScan(store, Range, To, past.Revision);
         }
 
-        if (past.IsSkipped(UnchangedSince) || (To < past.Compacted && past.Retentions.Count == 0))
+        if (past.FindLog(store, Range, UnchangedSince) is not { } log)
         {
             return null;
         }
 
-        EventLog? log;
-        using (store.EnterRead(ChangeId.EndOf(past.Dropped)))
-        {
-            log = past.FindLog(store, Range, UnchangedSince);
-        }
-
         // Every change of the revision is compared with the prefix, which costs 1, and 1 more for each KiB.
-        RevisionScan? scan = log is null ? null : new(store, log, Range, UnchangedSince, past.Revision);
-        cost = (scan?.CountChanges() ?? 0) * (1 + (Prefix.Length >> 10));
-        return scan;
+        RevisionScan scan = new(store, log, Range, UnchangedSince, past.Revision);
+        cost = scan.CountChanges() * (1 + (Prefix.Length >> 10));
+
+        // A revision that a restore has skipped has no key that could fail the check.
+        return IsWholeRevision && cost == 0 && To < past.Compacted ? null : scan;
     }
 
     /// <summary>

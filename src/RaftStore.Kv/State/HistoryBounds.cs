@@ -45,22 +45,22 @@ public readonly record struct HistoryBounds(long Dropped, long Compacted, long R
     }
 
     /// <summary>True if a restore or a bump has skipped a revision.</summary>
-    public bool IsSkipped(long revision) =>
+    private bool IsSkipped(long revision) =>
         Retentions.Gaps.Any(gap => !gap.IsErasure && revision >= gap.First && revision < gap.End);
 
     /// <summary>The retention that covers a whole range, or null.</summary>
     public Retention? RetentionOf(KvRange range) =>
         Retentions.Find(range.Start.Span) is { MaxBytes: > 0 } found && found.Range.Contains(range) ? found : null;
 
-    /// <summary>
-    /// The log that has all changes of a range at a revision; null if none has. The caller must hold the store's lock.
-    /// </summary>
+    /// <summary>The log that has all changes of a range at a revision; null if none has.</summary>
     internal EventLog? FindLog(VersionStore store, KvRange range, long revision)
     {
         if (revision > Dropped)
         {
             return store.Events;
         }
+
+        using StoreLock.LockScope scope = store.EnterRead(ChangeId.EndOf(Dropped));
 
         // A retention may have all changes of a revision, even if the range is wider than its prefix.
         Retention? keeper = RetentionOf(range)

@@ -31,9 +31,9 @@ internal sealed class RetainedHistory(KvState state)
     internal long Changes { get; private set; }
 
     /// <summary>Adds or changes the retention of a prefix. A size and an age of 0 delete it.</summary>
-    /// <param name="earlier">In a restore: the archived retention, whose dropped history must not come back.</param>
+    /// <param name="isForced">True to ignore the quota, as a restore does.</param>
     /// <returns><see cref="KvStatus.Done"/>, or why nothing was changed.</returns>
-    internal KvStatus Set(ReadOnlyMemory<byte> prefix, long ageMs, long maxBytes, Retention? earlier = null)
+    internal KvStatus Set(ReadOnlyMemory<byte> prefix, long ageMs, long maxBytes, bool isForced = false)
     {
         Retention wanted = new(prefix);
         Retention? found = Array.Find(Current.Items, one => one.Range.Overlaps(wanted.Range));
@@ -43,7 +43,7 @@ internal sealed class RetainedHistory(KvState state)
             _ when maxBytes == 0 => exists && found!.MaxBytes > 0 ? KvStatus.Done : KvStatus.RetentionNotFound,
             _ when !exists && found is not null => KvStatus.RetentionOverlaps,
             _ when !exists && Current.Items.Length == Retention.MaxCount => KvStatus.TooManyPrefixes,
-            _ when earlier is null && maxBytes - (found?.ReservedBytes ?? 0) > Math.Max(0, state.FreeBytes) =>
+            _ when !isForced && maxBytes - (found?.ReservedBytes ?? 0) > Math.Max(0, state.FreeBytes) =>
                 KvStatus.NoRoomForRetention,
             _ => KvStatus.Done,
         };
@@ -56,13 +56,12 @@ internal sealed class RetainedHistory(KvState state)
         {
             // What is compacted but not yet dropped must not become readable again.
             long backlogEnd = state.Versions.FindEventAfter(ChangeId.EndOf(state.CompactedRevision));
-            long compactedMs =
+            found = wanted;
+            found.DroppedMs =
                 backlogEnd > state.OldestPosition
                     ? state.Versions.EventAt(backlogEnd - 1).Stamp.ClusterTimeMs
                     : state.Clock.DroppedMs;
-            found = wanted;
-            found.DroppedRevision = Math.Max(state.CompactedRevision, earlier?.DroppedRevision ?? 0);
-            found.DroppedMs = Math.Max(compactedMs, earlier?.DroppedMs ?? 0);
+            found.DroppedRevision = state.CompactedRevision;
             found.Events = state.Versions.AddLog(found.Range, found.DroppedRevision);
             _table.Replace([.. Current.Items, found], Current.Gaps);
         }
@@ -72,6 +71,22 @@ internal sealed class RetainedHistory(KvState state)
         found.MaxBytes = maxBytes;
         NoteCommand();
         return KvStatus.Done;
+    }
+
+    /// <summary>In a restore: drops what an archived retention had dropped, because that may have been erased.</summary>
+    internal void DropAsFarAs(Retention archived)
+    {
+        if (Current.Find(archived.Range.Start.Span) is { } own && own.DroppedRevision < archived.DroppedRevision)
+        {
+            while (OldestOf(own) is { } oldest && oldest.ModRevision <= archived.DroppedRevision)
+            {
+                Drop(own, oldest);
+            }
+
+            own.DroppedRevision = archived.DroppedRevision;
+            own.DroppedMs = archived.DroppedMs;
+            NoteCommand();
+        }
     }
 
     /// <summary>Hands an event that leaves the shared history over to its key's retention.</summary>

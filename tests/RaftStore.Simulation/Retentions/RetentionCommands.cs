@@ -28,7 +28,7 @@ internal sealed class RetentionCommands(RandomStream random)
                 operations.Delete(new DeleteRangeCommand(KvRange.Prefix(Bytes(NextPrefix()))))
             ),
             < 130 => Put($"flood/{random.Below(3)}", bytes: 3000),
-            < 145 => Put($"flood/fill{random.Below(12)}", bytes: 12_000),
+            < 145 => Put($"flood/fill{random.Below(12):x}", bytes: 12_000),
             < 155 => new CompactCommand(revision - random.Below(2)),
             < 165 => new RevertCommand(Bytes(NextPrefix()), NextRevision(revision)),
             < 190 => RevertCommand.Undo(Bytes(random.OneIn(2) ? "" : NextPrefix()), NextRevision(revision)),

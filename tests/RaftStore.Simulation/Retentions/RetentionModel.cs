@@ -198,15 +198,16 @@ internal sealed class RetentionModel(Action<string> cover) : IDisposable
     private void CheckRevert(RevertCommand revert, KvResult result, KvView before)
     {
         string prefix = TextOf(revert.Prefix);
+        bool isSkipped =
+            revert.Scope == RevertScope.Revision && _revisions.ElementAtOrDefault((int)revert.UnchangedSince) is null;
         if (result.Status == KvStatus.AlreadyCompacted)
         {
-            bool isSkipped = revert.Scope == RevertScope.Revision && _revisions[(int)revert.UnchangedSince] is null;
             SimAssert.That(
                 isSkipped || !IsOwed(prefix, revert.To, before),
                 $"a retention cannot revert '{prefix}' to {revert.To}"
             );
         }
-        else if (result.Status == KvStatus.Done && revert.Scope != RevertScope.Key)
+        else if (result.Status == KvStatus.Done && !isSkipped && revert.Scope != RevertScope.Key)
         {
             IEnumerable<string> keys =
                 revert.Scope == RevertScope.Revision
