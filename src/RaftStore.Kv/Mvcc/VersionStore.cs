@@ -21,7 +21,8 @@ internal readonly record struct KeyLookupResult(IndexCursor After, KeyVersion? N
 /// </summary>
 /// <remarks>
 /// One thread writes, holding <see cref="StoreLock.Write"/>. Other threads read a complete revision under
-/// <see cref="EnterRead"/>, and skip newer versions. The memory layout is not replicated, and may differ between nodes.
+/// <see cref="EnterRead(ChangeId, EventLog?)"/>, and skip newer versions. The memory layout is not replicated, and may
+/// differ between nodes.
 /// An <i>event</i> is a version's entry in the log by revision. Dropped versions leave the replicated state, but stay
 /// in memory until they are reclaimed. An event that a retention takes over gets a second entry, in that retention's
 /// log, which then decides when the event's predecessor is freed (ADR 62).
@@ -79,7 +80,7 @@ internal sealed class VersionStore : IDisposable
     internal long ReclaimedRevision => Events.ReclaimedRevision;
 
     /// <summary>The dropped notes of the revisions that the shared log still has, for the archive.</summary>
-    internal Dictionary<long, ChangeNote> DroppedNotes { get; } = [];
+    internal SortedDictionary<long, ChangeNote> DroppedNotes { get; } = [];
 
     /// <summary>What a retention had dropped by this log index may be freed.</summary>
     internal long ReclaimedIndex { get; private set; }

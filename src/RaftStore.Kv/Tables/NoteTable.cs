@@ -9,10 +9,10 @@ namespace RaftStore.Kv.Tables;
 internal sealed class NoteTable : StateTable
 {
     // The number of versions of each revision that has a note. It follows from the versions, so snapshots lack it.
-    private readonly Dictionary<long, int> _versions = [];
+    private readonly SortedDictionary<long, int> _versions = [];
     private NotesView _view = new(
         ImmutableSortedDictionary<long, ChangeNote>.Empty,
-        ImmutableDictionary<long, long>.Empty,
+        ImmutableSortedDictionary<long, long>.Empty,
         0
     );
     private long _storedBytes;
@@ -74,7 +74,7 @@ internal sealed class NoteTable : StateTable
         _storedBytes -= note.ChargedBytes;
         _view = new NotesView(
             _view.Notes.Remove(revision),
-            _view.Undos.Remove(note.Undid),
+            _view.Undos.Contains(new(note.Undid, revision)) ? _view.Undos.Remove(note.Undid) : _view.Undos,
             unchecked(_view.Hash - Hash128.Of(note.ToRecord(revision)))
         );
         return note;
@@ -84,7 +84,7 @@ internal sealed class NoteTable : StateTable
 /// <summary>The notes as of one applied index. Each <see cref="ChangeNote"/> is one record.</summary>
 internal sealed class NotesView(
     ImmutableSortedDictionary<long, ChangeNote> notes,
-    ImmutableDictionary<long, long> undos,
+    ImmutableSortedDictionary<long, long> undos,
     UInt128 sum
 ) : TableView
 {
@@ -92,7 +92,7 @@ internal sealed class NotesView(
     internal ImmutableSortedDictionary<long, ChangeNote> Notes => notes;
 
     /// <summary>For each revision that was undone as a whole: the revision of its undo.</summary>
-    internal ImmutableDictionary<long, long> Undos => undos;
+    internal ImmutableSortedDictionary<long, long> Undos => undos;
 
     internal override uint Id => 15;
 
