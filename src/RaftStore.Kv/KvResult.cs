@@ -124,7 +124,7 @@ public enum KvStatus : byte
     /// <summary>The quota has no room for the size of the retention; nothing changed.</summary>
     NoRoomForRetention = 30,
 
-    /// <summary>The store has <see cref="Tables.Retention.MaxCount"/> retentions or erasures; nothing changed.</summary>
+    /// <summary>There are <see cref="Tables.Retention.MaxCount"/> retentions or erasures already.</summary>
     TooManyPrefixes = 31,
 }
 

@@ -363,7 +363,7 @@ public sealed class ChangeArchiveReplayer
     }
 
     /// <summary>Gives the store a list's retentions.</summary>
-    /// <param name="mayShorten">False to leave out all that would drop history, as the target may lie before it.</param>
+    /// <param name="mayShorten">False to leave out what would drop history, which the target may need.</param>
     private void UseRetentions(ChangeArchiveReader changes, bool mayShorten)
     {
         RetainedHistory history = _state.Retained;

@@ -1,8 +1,8 @@
 namespace RaftStore.Kv.Commands;
 
 /// <summary>
-/// The idempotency key, the fence and the message of a write. A guard applies to any command, and the command's own conditions still
-/// apply.
+/// The idempotency key, the fence and the message of a write. A guard applies to any command, and the command's own
+/// conditions still apply.
 /// </summary>
 /// <param name="OnceKey">The idempotency key, or null; see <see cref="Idempotency"/>.</param>
 /// <param name="Acknowledged">

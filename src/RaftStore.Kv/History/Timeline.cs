@@ -86,10 +86,13 @@ public static class Timeline
         KvView view = reader.View;
         ClockView clock = view.Table<ClockView>();
         ClockBounds bounds = clock.History.Locate(timeMs, view.ClusterTimeMs);
-        (long dropped, long droppedMs) =
-            view.Past.RetentionOf(range) is { } kept && kept.DroppedRevision < view.Past.Dropped
-                ? (kept.DroppedRevision, kept.DroppedMs)
-                : (view.Past.Dropped, clock.DroppedMs);
+        long dropped = view.Past.Dropped;
+        long droppedMs = clock.DroppedMs;
+        if (view.Past.RetentionOf(range) is { } kept && kept.DroppedRevision < dropped)
+        {
+            dropped = kept.DroppedRevision;
+            droppedMs = kept.DroppedMs;
+        }
 
         long RevisionBefore(Func<VersionMetadata, bool> isLater) =>
             FindChange(reader, range, isLater)?.ModRevision - 1 ?? view.Revision;

@@ -21,7 +21,10 @@ public readonly record struct HistoryBounds(long Dropped, long Compacted, long R
         long end = 0;
         foreach (HistoryGap gap in Retentions.Gaps)
         {
-            end = gap.IsErasure && gap.Range.Overlaps(range) ? Math.Max(end, gap.End) : end;
+            if (gap.IsErasure && gap.Range.Overlaps(range))
+            {
+                end = Math.Max(end, gap.End);
+            }
         }
 
         return end;

@@ -73,7 +73,7 @@ internal sealed class RetainedHistory(KvState state)
         return KvStatus.Done;
     }
 
-    /// <summary>In a restore: drops what an archived retention had dropped, because that may have been erased.</summary>
+    /// <summary>In a restore: drops what an archived retention had dropped, which may have been erased.</summary>
     internal void DropAsFarAs(Retention archived)
     {
         if (Current.Find(archived.Range.Start.Span) is { } own && own.DroppedRevision < archived.DroppedRevision)
@@ -94,8 +94,8 @@ internal sealed class RetainedHistory(KvState state)
     /// <returns>False if no retention keeps the event.</returns>
     internal bool TryTake(in KeyVersion change, bool continuesRevision)
     {
-        Retention? keeper = Current.Find(change.Key);
-        keeper = change.ModRevision > keeper?.DroppedRevision ? keeper : null;
+        Retention? found = Current.Find(change.Key);
+        Retention? keeper = change.ModRevision > found?.DroppedRevision ? found : null;
         if (continuesRevision && keeper != _lastKeeper)
         {
             keeper?.MixedRevision = change.ModRevision;

@@ -45,8 +45,11 @@ internal sealed class ClockTable : StateTable
     {
         _history = history;
         _offsetMs = history.Periods is [.., var last] ? last.OffsetMs : null;
-        _droppedMs = IsSet ? _droppedMs : 0;
         _view = null;
+        if (!IsSet)
+        {
+            _droppedMs = 0;
+        }
     }
 
     internal override TableView Freeze() => _view ??= new ClockView(_history, _droppedMs);

@@ -7,7 +7,7 @@ using static RaftStore.Server.Requests.WriteGuardHeaders;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Parses the idempotency, fencing and message headers of a write into <see cref="ApiRequest.Guard"/>.</summary>
+/// <summary>Parses a write's idempotency key, fence and message into <see cref="ApiRequest.Guard"/>.</summary>
 internal sealed class WriteGuardMiddleware(RequestDelegate next)
 {
     /// <summary>

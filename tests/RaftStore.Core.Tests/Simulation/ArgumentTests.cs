@@ -14,7 +14,7 @@ public sealed class ArgumentTests
     [InlineData("--seeds must be at least 1", "--seeds", "0")]
     [InlineData("--scenario needs a name", "--scenario")]
     [InlineData(
-        "the scenarios are cluster, deployment, healing, succession, leases, backups, client, etcd",
+        "the scenarios are cluster, deployment, healing, succession, leases, retention, backups, client, etcd",
         "--scenario",
         "foo"
     )]

@@ -99,7 +99,8 @@ internal static class Endpoints
             "/v1/revision",
             "/v1/deletion?prefix=write/",
             "/v1/revert?prefix=write/&to=1s",
-            "/v1/quotas"
+            "/v1/quotas",
+            "/v1/retentions"
         ),
         Get("/v1/leases", "/v1/leases/1$n", "/v1/locks", "/v1/locks/lock$n"),
         Get("/v1/backups", "/v1/cluster", "/v1/cluster/settings", "/v1/status", "/v1/events", "/v1/traffic"),
@@ -117,6 +118,8 @@ internal static class Endpoints
         Http("POST", "/v1/compact", """{"revision":1}"""),
         Http("POST", "/v1/revision/bump", """{"above":2}"""),
         Http("PATCH", "/v1/cluster/settings", """{"historyAge":"10m"}"""),
+        Http("PUT", "/v1/retentions", """{"prefix":"write/","ageMs":3600000,"maxBytes":65536}"""),
+        Http("DELETE", "/v1/retentions?prefix=write/"),
         Http("PUT DELETE", "/v1/quotas?prefix=other/", """{"maxKeys":1000}"""),
         Http("POST", "/v1/cluster/members", """{"name":"n1","peer":"127.0.0.1:1"}"""),
         Http("PATCH DELETE", "/v1/cluster/members/other", """{"peer":"127.0.0.1:1"}"""),

@@ -33,7 +33,7 @@ internal sealed class RetentionEndpoints(KvService store, CommonHeaders common)
             );
     }
 
-    /// <summary>Checks the prefix of a retention or a compaction, and that the cluster's rules have such commands.</summary>
+    /// <summary>Checks the prefix of a retention or a compaction, and that the cluster's rules allow it.</summary>
     public static async ValueTask<Problem?> CheckAsync(KvService store, ApiRequest request, byte[]? prefix)
     {
         request.Audit?.Note(KvRange.Prefix(prefix), KeyAccess.Write);

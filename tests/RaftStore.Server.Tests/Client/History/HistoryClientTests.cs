@@ -144,7 +144,7 @@ public sealed class HistoryClientTests(NodeWithUsers node) : IClassFixture<NodeW
         );
 
         Assert.Equal(9, result.Revision);
-        Assert.Matches(@"^/v1/revision\?at=\d{4}-.*Z$", server.Requests[0].Target);
+        Assert.Matches(@"^/v1/revision\?prefix=p&at=\d{4}-.*Z$", server.Requests[0].Target);
         Assert.Equal(["""{"to":"4"}""", """{"to":"4"}"""], server.Requests.Skip(1).Select(request => request.BodyText));
     }
 

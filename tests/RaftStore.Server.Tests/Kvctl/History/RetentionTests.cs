@@ -233,11 +233,7 @@ public sealed class RetentionTests : IAsyncLifetime
             (4, Message),
             (newest.GetProperty("revision").GetInt32(), newest.GetProperty("message").GetString())
         );
-        Assert.Contains(
-            "\"f\u00FCr <b>100%41\\x0a\\x1b[2J\"\n",
-            await OkAsync("log"),
-            StringComparison.OrdinalIgnoreCase
-        );
+        Assert.Contains("\"f\u00FCr <b>100%41\\n\\u{1b}[2J\"\n", await OkAsync("log"));
     }
 
     [Fact]

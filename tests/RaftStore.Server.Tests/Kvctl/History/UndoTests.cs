@@ -39,7 +39,10 @@ public sealed class UndoTests : IAsyncLifetime
 
         Assert.Matches(@"^3  \d{4}-\S+Z\??  anonymous  12 deletes\n", log);
         Assert.Equal(13, await _client.CountAsync(KeyRange.All));
-        Assert.Matches(@"^5\t1\tv\t\S+\tanonymous\n3\tdeleted\t\t\S+\tanonymous\n2\t", await OkAsync("history app/0"));
+        Assert.Matches(
+            @"^5\t1\tv\t\S+\tanonymous\tundoes 3\n3\tdeleted\t\t\S+\tanonymous\n2\t",
+            await OkAsync("history app/0")
+        );
         Assert.Matches(@"^3\tdeleted.*\n$", await OkAsync("history app/0 --since 2 --until 4"));
 
         await OkAsync(SuggestedBy(undone));

@@ -301,16 +301,6 @@ public sealed class DataCommandTests
         });
 
     [Fact]
-    public async Task Compact_Twice_ExitsWith0()
-    {
-        using var server = new ScriptedServer(Reply.Problem(410, "compacted", "not-applied"));
-
-        Shell.Ran ran = await Shell.RunAsync(server, "compact", "5");
-
-        ran.AssertExit(0, "the history before revision 5 was dropped already\n");
-    }
-
-    [Fact]
     public async Task Get_HttpsWithoutTls_SaysSo()
     {
         using var plain = new PlainServer();

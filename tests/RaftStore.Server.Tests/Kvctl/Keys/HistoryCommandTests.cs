@@ -6,6 +6,8 @@ namespace RaftStore.Kvctl.Tests.Keys;
 /// <summary><c>history</c>, <c>compact</c>, and reads of the past.</summary>
 public sealed class HistoryCommandTests
 {
+    private static readonly Reply NoRetentions = Reply.Json(200, """{"revision":9,"retentions":[]}""");
+
     private const string Three = "8\t2\tthree\\n\t2020-01-01T00:00:08.000Z\tci (token)\n";
     private const string Deleted = "5\tdeleted\t\t2020-01-01T00:00:05.000Z\tada\n";
     private const string Two = "3\t2\ttwo\tunknown\tunknown\n";
@@ -92,18 +94,28 @@ public sealed class HistoryCommandTests
     [Fact]
     public async Task Compact_Done_SaysWhatCanBeRead()
     {
-        using var server = new ScriptedServer(Reply.Json(200, """{"revision":9,"compactedRevision":5}"""));
+        using var server = WithoutRetentions(Reply.Json(200, """{"revision":9,"compactedRevision":5}"""));
 
         Shell.Ran text = await Shell.RunAsync(server, "compact", "5");
         Shell.Ran json = await Shell.RunAsync(server, "compact", "5", "-o", "json");
 
         text.AssertExit(0, "revisions 5 to 9 can be read\n");
-        Assert.Equal("""{"revision":9,"compactedRevision":5}""" + "\n", json.Text);
+        Assert.Equal("""{"spared":[],"revision":9,"compactedRevision":5}""" + "\n", json.Text);
         Assert.Equal(
             ("POST", "/v1/compact", """{"revision":5}"""),
-            (server.Requests[0].Method, server.Requests[0].Target, server.Requests[0].BodyText)
+            (server.Requests[1].Method, server.Requests[1].Target, server.Requests[1].BodyText)
         );
-        Assert.Equal("application/json", server.Requests[0].Headers["Content-Type"]);
+        Assert.Equal("application/json", server.Requests[1].Headers["Content-Type"]);
+    }
+
+    [Fact]
+    public async Task Compact_Twice_ExitsWith0()
+    {
+        using var server = WithoutRetentions(Reply.Problem(410, "compacted", "not-applied"));
+
+        Shell.Ran ran = await Shell.RunAsync(server, "compact", "5");
+
+        ran.AssertExit(0, "the history before revision 5 was dropped already\n");
     }
 
     [Theory]
@@ -111,7 +123,7 @@ public sealed class HistoryCommandTests
     [InlineData(504, "timeout", 5)]
     public async Task Compact_Refused_HasTheDocumentedExitCode(int status, string name, int code)
     {
-        using var server = new ScriptedServer(Reply.Problem(status, name, status == 504 ? "unknown" : "not-applied"));
+        using var server = WithoutRetentions(Reply.Problem(status, name, status == 504 ? "unknown" : "not-applied"));
 
         Shell.Ran ran = await Shell.RunAsync(server, "compact", "5", "--timeout", "1s");
 
@@ -148,6 +160,7 @@ public sealed class HistoryCommandTests
         using var server = new ScriptedServer(request =>
             request.Target.Split("limit=")[^1] == "1" ? Reply.Json(200, """{"revision":9,"count":0}""")
             : request.Target.StartsWith("/v1/revision") ? Reply.Json(200, """{"revision":4,"compactedRevision":0}""")
+            : request.Target == "/v1/retentions" ? NoRetentions
             : Reply.Problem(403, "forbidden", "not-applied")
         );
         DateTimeOffset before = DateTimeOffset.UtcNow.AddMilliseconds(-1);
@@ -155,7 +168,7 @@ public sealed class HistoryCommandTests
         await Shell.RunAsync(server, line.Split(' '));
 
         DateTimeOffset sent = DateTimeOffset.Parse(
-            server.Requests[0].Target["/v1/revision?at=".Length..],
+            server.Requests.First(request => request.Target.StartsWith("/v1/revision")).Target.Split("at=")[1],
             CultureInfo.InvariantCulture
         );
         Assert.InRange(sent.AddMinutes(10), before, DateTimeOffset.UtcNow);
@@ -215,4 +228,7 @@ public sealed class HistoryCommandTests
                 _ => Reply.NotFound(),
             };
         });
+
+    private static ScriptedServer WithoutRetentions(Reply toOthers) =>
+        new(request => request.Target == "/v1/retentions" ? NoRetentions : toOthers);
 }

@@ -147,6 +147,7 @@ public sealed partial class ExtremeRequestTests : IAsyncLifetime
         ["/v1/leases"] = """{"ttl":"1h","id":"7"}""",
         ["/v1/locks/{**name}"] = """{"ttl":"1s","wait":"1ms","owner":"a"}""",
         ["/v1/quotas"] = """{"maxBytes":1073741824,"maxKeys":1000}""",
+        ["/v1/retentions"] = """{"prefix":"a","ageMs":3600000,"maxBytes":65536}""",
         ["/v1/revert"] = """{"to":"1","unchangedSince":1}""",
         ["/v1/increment"] = """{"amount":1,"ttl":"10s"}""",
         ["/v1/compact"] = """{"revision":2}""",

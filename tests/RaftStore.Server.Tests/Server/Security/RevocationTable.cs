@@ -93,6 +93,8 @@ internal static class RevocationTable
         .. Each(
             "GET /v1/quotas",
             "DELETE /v1/quotas?prefix=k",
+            "GET /v1/retentions",
+            "DELETE /v1/retentions?prefix=k",
             "GET /v1/cluster/settings",
             "POST /v1/cluster/transfer",
             "POST /v1/cluster/finalize"
@@ -126,6 +128,7 @@ internal static class RevocationTable
         new("POST /v1/leases", """{"ttl":"1m"}"""),
         new("POST /v1/compact", """{"revision":1}"""),
         new("POST /v1/revision/bump", """{"above":1}"""),
+        new("PUT /v1/retentions", """{"prefix":"k","ageMs":3600000}"""),
         new("PUT /v1/quotas?prefix=k", """{"maxKeys":1}"""),
         new("PATCH /v1/cluster/settings", """{"readOnly":1}"""),
         new("POST /v1/cluster/members", NewMember),

@@ -52,6 +52,7 @@ internal static class FloodRequests
         "/v1/backups",
         "/v1/cluster/settings",
         "/v1/quotas",
+        "/v1/retentions",
         "/v1/cluster/members",
         "/v1/cluster/members/{member}",
         "/v1/cluster/members/{member}/promote",
