@@ -8,9 +8,9 @@ public sealed record SetRetentionRequest(string Prefix, long AgeMs, long? MaxByt
 
 /// <summary>A prefix that keeps its own history.</summary>
 /// <param name="UsedBytes">The size of the changes that the shared history no longer has.</param>
-/// <param name="OldestRevision">The oldest revision at which the prefix can be read.</param>
+/// <param name="OldestRevision">The oldest revision at which the prefix can be read, except for erased parts.</param>
 /// <param name="IsShortened">True if changes are dropped before their age, because the size has run out.</param>
-/// <param name="OldestTime">Until when that revision lasted; absent if it still does, or if that is unknown.</param>
+/// <param name="OldestTime">From when the prefix can be read; absent if that is always, or unknown.</param>
 public sealed record RetentionInfo(
     string Prefix,
     long AgeMs,

@@ -216,6 +216,7 @@ internal sealed class HistoryClient(ClientContext context, RequestRunner runner,
                     RevertedTo = revision.RevertedTo,
                 }
                 : null,
+            UndoneBy = revision.UndoneBy,
             Puts = revision.Puts,
             Deletes = revision.Deletes,
             CommonPrefix = revision.CommonPrefix ?? [],

@@ -34,6 +34,9 @@ public sealed class RevisionSummary
     /// <summary>The time and the author; null if they were not recorded.</summary>
     public ChangeInfo? Info { get; init; }
 
+    /// <summary>The revision that undid this one as a whole; 0 for none.</summary>
+    public long UndoneBy { get; init; }
+
     /// <summary>The number of puts.</summary>
     public long Puts { get; init; }
 

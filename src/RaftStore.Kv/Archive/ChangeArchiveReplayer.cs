@@ -398,7 +398,7 @@ public sealed class ChangeArchiveReplayer
             HistoryGap erasure in archived.Gaps.Where(gap => mayShorten && gap.IsErasure && gap.End <= _state.Revision)
         )
         {
-            foreach (object? _ in history.Erase(erasure)) { }
+            foreach (object? _ in history.Erase(erasure, isForced: true)) { }
         }
     }
 

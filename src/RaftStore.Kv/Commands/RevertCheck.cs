@@ -16,6 +16,9 @@ namespace RaftStore.Kv.Commands;
 /// </remarks>
 internal sealed class RevertCheck(ApplyContext entry, RevertCommand command)
 {
+    /// <summary>How far the notes of reverts may take a full store beyond its quota.</summary>
+    private const int NoteGraceBytes = 32 << 10;
+
     /// <summary>A reverted key is found and compared twice, and then written.</summary>
     private const int KeyCost = 8;
 
@@ -30,11 +33,12 @@ internal sealed class RevertCheck(ApplyContext entry, RevertCommand command)
 
     // What the revert does to the store: the net growth of the live data, the size of the versions that it puts, and
     // the growth of the history by replaced versions and tombstones.
-    // From version 20, the live data includes the revert's note.
-    private long _growthBytes =
-        entry.State.Rules < RulesVersion.V20 ? 0 : (entry.State.Note ?? new(Message: null)).ChargedBytes;
+    private long _growthBytes = NoteBytes(entry.State);
     private long _putBytes;
     private long _historyBytes;
+
+    // The size of the smallest retention of a reverted key; 0 if one of them has none.
+    private long _retainedBytes = long.MaxValue;
 
     internal long Puts { get; private set; }
 
@@ -44,7 +48,8 @@ internal sealed class RevertCheck(ApplyContext entry, RevertCommand command)
     internal long TargetBytes { get; private set; }
 
     /// <summary>The bytes that history may take after the revert.</summary>
-    private long HistoryRoomBytes => Math.Clamp(_state.FreeBytes - _growthBytes, 0, _state.Limits.MaxHistoryBytes);
+    private long HistoryRoomBytes =>
+        Math.Clamp(_state.FreeBytes - _state.SharedNoteBytes - _growthBytes, 0, _state.Limits.MaxHistoryBytes);
 
     /// <summary>
     /// True if a revert writes a key, given its version at the target revision and its newest version.
@@ -123,6 +128,7 @@ internal sealed class RevertCheck(ApplyContext entry, RevertCommand command)
                 _refusal = entry.Unchanged(KvStatus.TooLarge);
             }
 
+            _retainedBytes = Math.Min(_retainedBytes, _state.Retained.Current.Find(current.Key)?.MaxBytes ?? 0);
             Count(current.Key, current.IsTombstone ? null : current, target);
         }
 
@@ -195,8 +201,8 @@ internal sealed class RevertCheck(ApplyContext entry, RevertCommand command)
         bool fits = _putBytes <= MaxPutBytes(_state.Limits, _state.Limits.EffectiveQuotaBytes - _state.UsedBytes);
 
         // The replaced versions must stay in the history, or the revert could not be reverted, and no watcher would see
-        // it.
-        fits &= _historyBytes <= HistoryRoomBytes;
+        // it. In a full store, a retention must do.
+        fits &= _historyBytes <= Math.Max(HistoryRoomBytes, _retainedBytes);
         if (Puts > 0 && !_state.HasCapacityFor(_growthBytes))
         {
             return entry.Unchanged(KvStatus.QuotaReached);
@@ -254,4 +260,10 @@ internal sealed class RevertCheck(ApplyContext entry, RevertCommand command)
             _usage[meter] = _usage.GetValueOrDefault(meter) + growth;
         }
     }
+
+    /// <summary>What the revert's note adds to the live data. It must not stop an undo in a full store.</summary>
+    private static long NoteBytes(KvState state) =>
+        state.Rules < RulesVersion.V20 || state.FreeBytes is < NoteGraceBytes and > -NoteGraceBytes
+            ? 0
+            : (state.Note ?? new(Message: null)).ChargedBytes;
 }

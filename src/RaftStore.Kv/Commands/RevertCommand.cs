@@ -216,10 +216,15 @@ public readonly record struct RevertCommand(
 
         if (state.Rules >= RulesVersion.V20)
         {
-            // Revision 0 is the empty store, and so is revision 1.
             string? message = state.Note?.Message;
+
+            // A retention's log lacks the changes of other keys.
+            bool mayLackKeys =
+                UnchangedSince <= Math.Min(state.DroppedRevision, state.Past.RetentionOf(Range)?.MixedRevision ?? 0);
+
+            // Revision 0 is the empty store, and so is revision 1.
             state.Note = scan is RevisionScan undo
-                ? new(message, Undid: UnchangedSince, undo.HasSkipped)
+                ? new(message, Undid: UnchangedSince, IsPartial: undo.HasSkipped || mayLackKeys)
                 : new(message, RevertedTo: Math.Max(1, To));
         }
 

@@ -178,7 +178,7 @@ public sealed class StateImporter(bool checksOnly) : IDisposable
         }
 
         _totals.Keys++;
-        _state.Notes.AddVersion(modRevision);
+        _state.Notes.AddVersion(modRevision, isLive: true);
         _lastModRevision = Math.Max(_lastModRevision, modRevision);
     }
 

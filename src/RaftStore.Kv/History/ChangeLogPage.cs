@@ -25,7 +25,7 @@ public sealed record LoggedRevision(
 
 /// <summary>
 /// Reads one page of the revisions that changed a range, newest first, in steps. The page shows only the keys that the
-/// reader may read. Not thread-safe.
+/// reader may read, and no erased change. Not thread-safe.
 /// </summary>
 /// <remarks>
 /// The page walks the events backwards, which is quick if the range has many of them. While it meets other keys'
@@ -191,7 +191,7 @@ public sealed class ChangeLogPage
                 return false;
             }
 
-            if (!_keys.Contains(next.Key))
+            if (!_keys.Contains(next.Key) || past.Retentions.IsErased(next.Key, next.ModRevision))
             {
                 _hasMetOthers = true;
             }

@@ -37,7 +37,7 @@ public sealed class DeletionPreview
     {
         get
         {
-            long freeBytes = _view.Limits.EffectiveQuotaBytes - (_view.LiveBytes - _freedBytes);
+            long freeBytes = _view.Limits.EffectiveQuotaBytes - (_view.UsedBytes - _view.HistoryBytes - _freedBytes);
             long roomBytes = Math.Clamp(freeBytes, 0, _view.Limits.MaxHistoryBytes);
             long addedBytes = _freedBytes + (_keys * KvLimits.TombstoneBytes);
             long historyBytes = Math.Min(_view.HistoryBytes + addedBytes, roomBytes);

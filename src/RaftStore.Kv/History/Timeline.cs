@@ -68,9 +68,28 @@ public static class Timeline
     public static ChangeNote? NoteOf(this KvView view, long revision) =>
         view.Table<NotesView>().Notes.GetValueOrDefault(revision);
 
-    /// <summary>The revision that undid a whole revision; 0 if none did. Checks no permission.</summary>
+    /// <summary>The revision that undid a whole revision; 0 if none did, or if it was undone itself.</summary>
     public static long UndoOf(this KvView view, long revision) =>
-        view.Table<NotesView>().Undos.GetValueOrDefault(revision);
+        view.Table<NotesView>().Undos is var undos
+        && undos.TryGetValue(revision, out long undo)
+        && !undos.ContainsKey(undo)
+            ? undo
+            : 0;
+
+    /// <summary>The time from which a retention can be read, in milliseconds since 1970; 0 if unknown.</summary>
+    public static long StartTimeOf(this KvReader reader, Retention retention)
+    {
+        HistoryBounds past = reader.View.Past;
+        if (past.OldestLogged(retention.Range) is var oldest && oldest > retention.DroppedRevision)
+        {
+            return reader.TimeAfter(oldest - 1, retention.Range);
+        }
+
+        ClockPeriod period = reader
+            .View.Table<ClockView>()
+            .History.Periods.LastOrDefault(one => one.ClusterTimeMs <= retention.DroppedMs);
+        return period == default || oldest <= 1 ? 0 : retention.DroppedMs + period.OffsetMs;
+    }
 
     /// <summary>Finds the revision that was the newest at a time. Checks no permission. O(log n).</summary>
     /// <param name="timeMs">Milliseconds since 1970.</param>

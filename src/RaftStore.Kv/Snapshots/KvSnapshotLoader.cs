@@ -308,7 +308,7 @@ public sealed class KvSnapshotLoader
         VersionMetadata previous = _stamp;
         _stamp = KvSnapshotFormat.ReadVersionHeader(_headerBuffer, out int valueBytes);
         CheckFollows(previous);
-        _state!.Notes.AddVersion(_stamp.ModRevision);
+        _state!.Notes.AddVersion(_stamp.ModRevision, isLive: _versionsLeft == 1 && !_stamp.IsTombstone);
         if (_stamp.ModRevision > _header!.DroppedRevision && Mode != SnapshotLoadMode.Check)
         {
             _history.Add(_stamp.ModRevision);

@@ -15,6 +15,24 @@ public readonly record struct HistoryBounds(long Dropped, long Compacted, long R
     /// <summary>The oldest revision of a range that is kept, even if it is erased.</summary>
     public long OldestKept(KvRange range) => Math.Min(Compacted, RetentionOf(range)?.DroppedRevision ?? Compacted);
 
+    /// <summary>The revision after which a range's log begins. A log leaves out the parts that are erased.</summary>
+    public long OldestLogged(KvRange range) =>
+        Retentions
+            .Gaps.Where(gap => gap.IsErasure && gap.Range.Contains(range))
+            .Aggregate(OldestKept(range), (oldest, gap) => Math.Max(oldest, gap.End));
+
+    /// <summary>
+    /// For a range that cannot be read at a revision: its erased parts if they are the cause, else its retained ones.
+    /// </summary>
+    public IEnumerable<(KvRange Prefix, bool IsErased)> PartsThatDiffer(KvRange range, long revision) =>
+        revision >= OldestLogged(range)
+            ? Retentions
+                .Gaps.Where(gap => gap.IsErasure && revision < gap.End && gap.Range.Overlaps(range))
+                .Select(gap => (gap.Range, true))
+            : Retentions
+                .All.Where(one => one.Range.Overlaps(range) && !one.Range.Contains(range))
+                .Select(one => (one.Range, false));
+
     /// <summary>The revision before which a part of a range is erased; 0 if none is.</summary>
     public long ErasedBefore(KvRange range)
     {

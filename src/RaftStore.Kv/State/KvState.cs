@@ -71,6 +71,10 @@ internal sealed class KvState
     // The total size of the versions that were overwritten or deleted at DroppedRevision.
     private long _droppedBytes;
 
+    // True once the current entry has gone on to the retentions. What they drop can make more shared history due, and
+    // the result must not depend on where the entry's work is interrupted.
+    private bool _isSharedTrimmed;
+
     // _changes counts the current entry's changes. _usedBytesBefore is the value of UsedBytes before the entry began.
     private int _changes;
     private long _usedBytesBefore;
@@ -225,8 +229,14 @@ internal sealed class KvState
     /// <summary>The size of the shared history, which <see cref="KvLimits.MaxHistoryBytes"/> limits.</summary>
     internal long HistoryBytes => _totals.HistoryCost - Retained.VersionBytes;
 
+    /// <summary>
+    /// The size of the old notes that no retention pays for. They go with the shared history, but take none of its
+    /// share of the quota, so that a deletion needs no more of that share for its keys' notes.
+    /// </summary>
+    internal long SharedNoteBytes => Math.Max(0, Notes.OldBytes - Retained.NoteBytes);
+
     /// <summary>The bytes charged to the quota: keys, values, history and tables.</summary>
-    internal long UsedBytes => LiveBytes + HistoryBytes;
+    internal long UsedBytes => LiveBytes + HistoryBytes + SharedNoteBytes;
 
     /// <summary>
     /// The part of <see cref="UsedBytes"/> that the store cannot free when a put needs space. History is not counted as
@@ -287,7 +297,7 @@ internal sealed class KvState
     /// <summary>
     /// True if history exceeds its share of the quota, or if history and live data together exceed the quota.
     /// </summary>
-    private bool IsHistoryTooLarge => HistoryBytes > Math.Clamp(FreeBytes, 0, Limits.MaxHistoryBytes);
+    private bool IsHistoryTooLarge => HistoryBytes > Math.Clamp(FreeBytes - SharedNoteBytes, 0, Limits.MaxHistoryBytes);
 
     /// <summary>True if the quota allows a write. Also updates <see cref="IsFull"/>.</summary>
     /// <param name="growthBytes">How much the write increases <see cref="LiveBytes"/>.</param>
@@ -336,6 +346,7 @@ internal sealed class KvState
         AppliedIndex = index;
         ClusterTimeMs = clusterTimeMs;
         _hasRevision = false;
+        _isSharedTrimmed = false;
         _changes = 0;
         _usedBytesBefore = UsedBytes;
         _budgetParts = ((SpareTrims + (TrimsPerMs * Math.Min(elapsedMs, TrimWindowMs))) * PartsPerTrim) - OwedTrims;
@@ -456,7 +467,7 @@ internal sealed class KvState
     /// <returns>True if the entry is finished; false if more history must be dropped first.</returns>
     internal bool TryEndEntry(int maxEvents)
     {
-        while (OldestPosition < Versions.Events.End)
+        while (!_isSharedTrimmed && OldestPosition < Versions.Events.End)
         {
             KeyVersion oldest = Versions.EventAt(OldestPosition);
 
@@ -509,6 +520,7 @@ internal sealed class KvState
             }
         }
 
+        _isSharedTrimmed = true;
         if (!Retained.TryDropDue(maxEvents))
         {
             return false;
@@ -548,6 +560,16 @@ internal sealed class KvState
             : Versions[ReplacedAddress(change)].ChargedBytes
                 + KvLimits.VersionOverheadBytes
                 + (change.IsTombstone ? KvLimits.TombstoneBytes : 0);
+
+    /// <summary>The address of the version that an event replaced. Version 1 replaced none.</summary>
+    internal long ReplacedAddress(in KeyVersion version)
+    {
+        long? address = version.IsTombstone
+            ? version.DeletedAddress
+            : Versions.FindReplaced(version.Key, version.Stamp)?.Address;
+        KvInvariant.Check(address is not null, "history holds an event, but not the version that it replaced");
+        return address.Value;
+    }
 
     /// <summary>Takes the value that an event replaced out of the state hash.</summary>
     internal void EraseReplaced(in KeyVersion change) => _totals.Erase(Versions.ItemAt(ReplacedAddress(change)));
@@ -648,7 +670,7 @@ internal sealed class KvState
         _totals.Add(version.AsSpan(), contentHash);
         if (Note is not null)
         {
-            Notes.AddVersion(Revision, Note);
+            Notes.AddVersion(Revision, isLive: !stamp.IsTombstone, Note);
         }
 
         int replacedBytes = 0;
@@ -656,6 +678,7 @@ internal sealed class KvState
         {
             KvItemSpan replaced = live.AsSpan();
             _totals.Supersede(replaced);
+            Notes.Supersede(replaced.ModRevision);
             replacedBytes = replaced.Length;
         }
 
@@ -696,14 +719,5 @@ internal sealed class KvState
         {
             Versions.DroppedNotes.Add(revision, note);
         }
-    }
-
-    private long ReplacedAddress(in KeyVersion version)
-    {
-        long? address = version.IsTombstone
-            ? version.DeletedAddress
-            : Versions.FindReplaced(version.Key, version.Stamp)?.Address;
-        KvInvariant.Check(address is not null, "history holds an event, but not the version that it replaced");
-        return address.Value;
     }
 }

@@ -24,6 +24,9 @@ internal sealed class RetainedHistory(KvState state)
     /// <summary>The size of the old versions and tombstones that only retentions keep.</summary>
     internal long VersionBytes { get; private set; }
 
+    /// <summary>What the retentions pay for notes.</summary>
+    internal long NoteBytes { get; private set; }
+
     /// <summary>The cluster time from which a retention has something to drop.</summary>
     internal long DueMs { get; private set; } = long.MaxValue;
 
@@ -183,13 +186,15 @@ internal sealed class RetainedHistory(KvState state)
     /// Erases the values that a prefix's changes up to a revision have replaced. They keep their place and their size
     /// until history drops them, but leave the state hash, and snapshots hold zeros instead. Runs lazily.
     /// </summary>
-    internal IEnumerable Erase(HistoryGap erasure)
+    /// <param name="isForced">True to keep the erasure as it is even if it finds no value, as a restore does.</param>
+    internal IEnumerable Erase(HistoryGap erasure, bool isForced = false)
     {
         if (Current.IsErased(erasure.Range.Start.Span, erasure.End))
         {
             yield break;
         }
 
+        bool hasErased = false;
         Action<KeyVersion> erase = change =>
         {
             if (
@@ -199,6 +204,7 @@ internal sealed class RetainedHistory(KvState state)
             )
             {
                 state.EraseReplaced(change);
+                hasErased = true;
             }
         };
         for (VersionScan scan = new(state.Versions, erasure.Range, after: 0, erasure.End); scan.Step(erase); )
@@ -206,7 +212,10 @@ internal sealed class RetainedHistory(KvState state)
             yield return null;
         }
 
-        _table.Replace(Current.Items, GapsWith(erasure));
+        // A mistyped prefix must not end the history of the ranges around it. But it still needs a gap, because a
+        // watch can read the dropped revision.
+        long end = hasErased || isForced ? erasure.End : Math.Min(erasure.End, state.Past.OldestKept(erasure.Range));
+        _table.Replace(Current.Items, GapsWith(erasure with { End = end }));
         NoteCommand();
     }
 
@@ -251,15 +260,40 @@ internal sealed class RetainedHistory(KvState state)
     private void Release(Retention retention) =>
         state.Versions.Release(retention.Events, state.OldestPosition, state.AppliedIndex);
 
-    /// <summary>Adds or subtracts an event's size. A revision's first event pays for its note too.</summary>
+    /// <summary>Adds or subtracts the versions that an event keeps, and their notes.</summary>
     private void Charge(Retention retention, in KeyVersion change, int sign)
     {
         long bytes = state.HistoryBytesOf(change);
-        ChangeNote? note =
-            change.Stamp.Ordinal == 0 ? state.Notes.Freeze().Notes.GetValueOrDefault(change.ModRevision) : null;
         VersionBytes += sign * bytes;
-        retention.UsedBytes += sign * (bytes + (note?.ChargedBytes ?? 0));
+        retention.UsedBytes += sign * bytes;
+        if (change.Version != 1)
+        {
+            ChargeNote(retention, state.Versions[state.ReplacedAddress(change)].ModRevision, sign);
+        }
+
+        if (change.IsTombstone)
+        {
+            ChargeNote(retention, change.ModRevision, sign);
+        }
+
         _table.NoteChange();
+    }
+
+    /// <summary>A retention pays for a note once, while it keeps any version of that revision.</summary>
+    private void ChargeNote(Retention retention, long revision, int sign)
+    {
+        if (state.Notes.Freeze().Notes.TryGetValue(revision, out ChangeNote? note))
+        {
+            retention.NotedVersions.Remove(revision, out int before);
+            if (before + sign > 0)
+            {
+                retention.NotedVersions.Add(revision, before + sign);
+            }
+
+            int bytes = (Math.Sign(before + sign) - Math.Sign(before)) * note.ChargedBytes;
+            NoteBytes += bytes;
+            retention.UsedBytes += bytes;
+        }
     }
 
     private void Schedule(Retention retention)

@@ -8,40 +8,45 @@ namespace RaftStore.Kv.Tables;
 /// </summary>
 internal sealed class NoteTable : StateTable
 {
-    // The number of versions of each revision that has a note. It follows from the versions, so snapshots lack it.
-    private readonly SortedDictionary<long, int> _versions = [];
+    // The number of versions of each revision that has a note, and how many of them are live. Both follow from the
+    // versions, so snapshots lack them.
+    private readonly SortedDictionary<long, (int All, int Live)> _versions = [];
     private NotesView _view = new(
         ImmutableSortedDictionary<long, ChangeNote>.Empty,
         ImmutableSortedDictionary<long, long>.Empty,
         0
     );
-    private long _storedBytes;
+    private long _liveBytes;
+    private long _allBytes;
 
-    /// <inheritdoc/>
-    internal override long StoredBytes => _storedBytes;
+    /// <summary>The size of the notes that have a live version.</summary>
+    internal override long StoredBytes => _liveBytes;
+
+    /// <summary>The size of the notes that only history keeps.</summary>
+    internal long OldBytes => _allBytes - _liveBytes;
 
     /// <summary>Counts a version that was written or loaded.</summary>
     /// <param name="note">The revision's note; null if it has none, or if it has been restored.</param>
-    internal void AddVersion(long revision, ChangeNote? note = null)
+    internal void AddVersion(long revision, bool isLive, ChangeNote? note = null)
     {
-        if (_versions.TryGetValue(revision, out int count))
-        {
-            _versions[revision] = count + 1;
-        }
-        else if (note is not null)
+        if (note is not null && !_versions.ContainsKey(revision))
         {
             Add(revision, note);
-            _versions[revision] = 1;
         }
+
+        Count(revision, all: 1, live: isLive ? 1 : 0);
     }
+
+    /// <summary>Counts a version that was overwritten or deleted.</summary>
+    internal void Supersede(long revision) => Count(revision, all: 0, live: -1);
 
     /// <summary>Counts a version that was dropped.</summary>
     /// <returns>The revision's note if this has removed it; otherwise null.</returns>
     internal ChangeNote? RemoveVersion(long revision) =>
-        _versions.ContainsKey(revision) && --_versions[revision] == 0 ? Remove(revision) : null;
+        Count(revision, all: -1, live: 0) == 0 ? Remove(revision) : null;
 
     /// <summary>Removes the restored notes for which no version was loaded.</summary>
-    internal void RemoveUnused() => _versions.Where(one => one.Value == 0).ToList().ForEach(one => Remove(one.Key));
+    internal void RemoveUnused() => _versions.Where(one => one.Value.All == 0).ToList().ForEach(one => Remove(one.Key));
 
     internal override NotesView Freeze() => _view;
 
@@ -56,10 +61,23 @@ internal sealed class NoteTable : StateTable
         return true;
     }
 
+    /// <returns>The revision's versions afterwards; null if it has no note.</returns>
+    private int? Count(long revision, int all, int live)
+    {
+        if (!_versions.TryGetValue(revision, out (int All, int Live) was))
+        {
+            return null;
+        }
+
+        _versions[revision] = (was.All + all, was.Live + live);
+        _liveBytes += (Math.Sign(was.Live + live) - Math.Sign(was.Live)) * _view.Notes[revision].ChargedBytes;
+        return was.All + all;
+    }
+
     private void Add(long revision, ChangeNote note)
     {
-        _versions.Add(revision, 0);
-        _storedBytes += note.ChargedBytes;
+        _versions.Add(revision, default);
+        _allBytes += note.ChargedBytes;
         _view = new NotesView(
             _view.Notes.Add(revision, note),
             note is { Undid: > 0, IsPartial: false } ? _view.Undos.SetItem(note.Undid, revision) : _view.Undos,
@@ -71,7 +89,7 @@ internal sealed class NoteTable : StateTable
     {
         ChangeNote note = _view.Notes[revision];
         _versions.Remove(revision);
-        _storedBytes -= note.ChargedBytes;
+        _allBytes -= note.ChargedBytes;
         _view = new NotesView(
             _view.Notes.Remove(revision),
             _view.Undos.Contains(new(note.Undid, revision)) ? _view.Undos.Remove(note.Undid) : _view.Undos,

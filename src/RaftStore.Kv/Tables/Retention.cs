@@ -49,6 +49,9 @@ public sealed class Retention
     /// <summary>The changes that were taken over.</summary>
     internal EventLog Events { get; set; } = new();
 
+    /// <summary>For each revision with a note: how many of its versions are kept here. Apply thread only.</summary>
+    internal SortedDictionary<long, int> NotedVersions { get; } = [];
+
     /// <summary>The position of the oldest event that is not dropped.</summary>
     internal long OldestEvent { get; set; }
 

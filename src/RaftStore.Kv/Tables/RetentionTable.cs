@@ -57,6 +57,9 @@ public sealed class RetentionsView : TableView
     /// <summary>The retentions, ordered by prefix.</summary>
     public IEnumerable<Retention> All => Items.Where(retention => retention.MaxBytes > 0);
 
+    /// <summary>True if all keys have the same history.</summary>
+    public bool IsEmpty => Count == 0;
+
     /// <summary>Includes the deleted retentions that still have history to drop.</summary>
     internal Retention[] Items { get; }
 

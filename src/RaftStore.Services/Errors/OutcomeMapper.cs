@@ -122,8 +122,8 @@ internal static class OutcomeMapper
             ),
             KvStatus.QuotaReached => new Problem(
                 ProblemType.QuotaReached,
-                "The store is full or read-only; 'kvctl status' shows which. If it is full, its keys, leases and "
-                    + "locks take the whole quota: delete some, or raise --max-memory of the smallest voter, which "
+                "The store is full or read-only; 'kvctl status' shows which. If it is full, its keys, leases, "
+                    + "locks and retentions take the whole quota: delete some, or raise --max-memory of the smallest voter, which "
                     + "the quota follows (and the setting quotaBytes, if you set it). If it is read-only, run 'kvctl "
                     + "settings set readOnly=0'. A node's --quota also counts the history, until you compact it."
             ),

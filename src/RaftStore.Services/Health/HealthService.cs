@@ -68,7 +68,7 @@ internal sealed class HealthService(
 
     private const string MakeSpace =
         "Delete keys, or raise --max-memory of the smallest voter (and quotaBytes or --quota, if you set them). "
-        + "--quota also counts the history, until you compact it.";
+        + "--quota also counts the history, until you compact it. Retentions reserve their whole size.";
 
     private const string CorrectAddresses =
         "Find out which cluster has your data. Stop the nodes of the other, or correct the addresses. "

@@ -3,6 +3,7 @@ using RaftStore.Cluster.Overload;
 using RaftStore.Contracts;
 using RaftStore.Kv;
 using RaftStore.Kv.History;
+using RaftStore.Kv.State;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Keys;
@@ -74,6 +75,7 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Loca
     /// <summary>Describes the revision of a moment, for the keys of a range. That of a time may be erased.</summary>
     public (MomentResponse? Response, Problem? Problem) Find(in ReadOutcome read, KvRange range, Moment? moment)
     {
+        range = MomentResolver.VisibleRange(read.View!, range);
         Problem? problem = moment is { Revision: null }
             ? MomentResolver.Find(read.Reader!, range, moment, host.Time.GetUtcNow(), out long revision)
             : Resolve(read, range, moment, out revision);
@@ -83,19 +85,16 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Loca
     }
 
     /// <summary>Describes a retention, and how far back it reaches.</summary>
-    public static RetentionInfo Describe(KvReader reader, Retention retention)
-    {
-        long oldest = reader.View.Past.Oldest(retention.Range);
-        return new(
+    public static RetentionInfo Describe(KvReader reader, Retention retention) =>
+        new(
             Encoding.UTF8.GetString(retention.Range.Start.Span),
             retention.AgeMs,
             retention.MaxBytes,
             retention.UsedBytes,
-            oldest,
+            Math.Max(1, reader.View.Past.OldestLogged(retention.Range)),
             retention.IsShortened,
-            TimeOf(reader.TimeAfter(oldest, retention.Range))
+            TimeOf(reader.StartTimeOf(retention))
         );
-    }
 
     /// <summary>Reads one page of the change log.</summary>
     public async ValueTask<(ChangeLogResponse? Response, Problem? Problem)> ListAsync(
@@ -105,11 +104,11 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Loca
     )
     {
         KvView view = read.View!;
-        long since = view.Past.Oldest(query.Range);
-        Problem? problem = Resolve(read, query.Range, query.Until, out long until);
+        long since = view.Past.OldestLogged(query.Range);
+        Problem? problem = ResolveForLog(read, query.Range, query.Until, out long until);
         if (problem is null && query.Since is not null)
         {
-            problem = Resolve(read, query.Range, query.Since, out since);
+            problem = ResolveForLog(read, query.Range, query.Since, out since);
         }
 
         if (problem is not null)
@@ -426,6 +425,20 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Loca
                 isStale: read.StalenessMs >= 0,
                 out revision
             );
+    }
+
+    /// <summary>Also accepts a moment at which only a part of the range is erased.</summary>
+    private Problem? ResolveForLog(in ReadOutcome read, KvRange range, Moment? moment, out long revision)
+    {
+        HistoryBounds past = read.View!.Past;
+        revision = past.Revision;
+        Problem? problem = moment is null
+            ? null
+            : MomentResolver.Find(read.Reader!, range, moment, host.Time.GetUtcNow(), out revision);
+        bool isPartlyErased = revision >= past.OldestLogged(range) && revision < past.ErasedBefore(range);
+        return problem is not null || isPartlyErased
+            ? problem
+            : Resolve(read, range, Moment.FromRevision(revision), out _);
     }
 
     /// <summary>Calls a step until it returns false, and takes turns with other work in between.</summary>

@@ -699,7 +699,7 @@ internal sealed class KvService(
 
         KvReader? reader = constraints.ReadsKeys ? Replica.OpenReader() : null;
         KvView? view = constraints.ReadsKeys ? reader?.View : View;
-        Problem? problem = CheckView(view, constraints, stalenessMs);
+        Problem? problem = null;
 
         // The audit log and the traffic sampler learn a read's keys by observing its permission checks. So for them,
         // the view is restricted even if authentication is off.
@@ -714,11 +714,12 @@ internal sealed class KvService(
                 granted = granted.WithObserver(observer);
             }
 
-            problem = permissions.Check(call, rules) ?? problem;
+            problem = permissions.Check(call, rules);
             view = view.For(call.Audit is { } audit ? granted.WithObserver(audit.Note) : granted);
             reader?.Restrict(view);
         }
 
+        problem ??= CheckView(view, constraints, stalenessMs);
         long revision = constraints.Revision ?? view?.Revision ?? 0;
         if (problem is null && constraints.At is { } at)
         {

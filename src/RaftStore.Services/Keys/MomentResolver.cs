@@ -1,5 +1,7 @@
+using System.Text;
 using RaftStore.Contracts;
 using RaftStore.Kv;
+using RaftStore.Kv.Auth;
 using RaftStore.Kv.History;
 using RaftStore.Services.Errors;
 
@@ -34,6 +36,7 @@ internal static class MomentResolver
             return null;
         }
 
+        range = VisibleRange(view, range);
         long oldest = view.Past.OldestKept(range);
 
         // At that time, the store was at one of the revisions from first to revision. Normally they are the same.
@@ -45,8 +48,8 @@ internal static class MomentResolver
                 : "";
             return new Problem(
                 ProblemType.Compacted,
-                $"The history of {Moment.Format(time)} has been compacted. The oldest revision left is {oldest}{next}. "
-                    + "Older data is only in backups."
+                $"The history of {Moment.Format(time)} has been compacted. The oldest revision left is {oldest}{next}."
+                    + (Hint(view, range, revision: -1) ?? " Older data is only in backups.")
             );
         }
 
@@ -76,14 +79,16 @@ internal static class MomentResolver
 
     /// <summary>Checks that a revision can be read.</summary>
     /// <returns>The error, or null.</returns>
-    public static Problem? CheckReadable(KvView view, long revision, in ReadConstraints read) =>
-        view.Past.Of(read.Range, revision, read.IsShared) switch
+    public static Problem? CheckReadable(KvView view, long revision, in ReadConstraints read)
+    {
+        KvRange range = VisibleRange(view, read.Range);
+        return view.Past.Of(range, revision, read.IsShared) switch
         {
             RevisionAvailability.Readable => null,
             RevisionAvailability.Compacted => new Problem(
                 ProblemType.Compacted,
-                view.Past.Oldest(read.Range, read.IsShared) is var first && revision < first
-                    ? $"Revision {revision} has been compacted. The oldest one left is {first}."
+                view.Past.Oldest(range, read.IsShared) is var first && revision < first
+                    ? $"Revision {revision} has been compacted. The oldest one left is {first}.{Hint(view, range, revision)}"
                     : $"Revision {revision} was skipped by a restore. Choose another one with kvctl log."
             )
             {
@@ -100,4 +105,27 @@ internal static class MomentResolver
             },
             _ => throw new ArgumentOutOfRangeException(nameof(revision), revision, "Unknown readability."),
         };
+    }
+
+    /// <summary>All keys instead of a range that the caller may not see, whose history must not show.</summary>
+    public static KvRange VisibleRange(KvView view, KvRange range) =>
+        view.Past.Retentions.IsEmpty || MaySee(view, range) ? range : KvRange.From(default);
+
+    private static bool MaySee(KvView view, KvRange range) =>
+        view.Permissions.Admin.HasFlag(AdminPermissions.Settings) || !view.HidesAll(range);
+
+    /// <summary>Says which part of a range has another history than the rest; null if none has.</summary>
+    private static string? Hint(KvView view, KvRange range, long revision) =>
+        view
+            .Past.PartsThatDiffer(range, revision)
+            .Where(part => MaySee(view, part.Prefix))
+            .Select(part =>
+                (Name: Issuers.UntrustedJson.Quote(Encoding.UTF8.GetString(part.Prefix.Start.Span)), part.IsErased)
+            )
+            .Select(part =>
+                part.IsErased
+                    ? $" The history of {part.Name} was erased. A prefix without those keys reaches further back."
+                    : $" The prefix {part.Name} has a retention, so it may reach further back."
+            )
+            .FirstOrDefault();
 }

@@ -77,17 +77,21 @@ internal sealed class LogCommand
                 PageSize = (int)Math.Min(bounds.Limit, ListOptions.MaxPageSize),
                 Consistency = session.Consistency,
             };
+            long oldest = long.MaxValue;
             IAsyncEnumerable<LogLine> lines = session
                 .Client.History.LogAsync(range, options, cancellationToken)
                 .Select(
                     (one, token) =>
-                        ToLineAsync(
+                    {
+                        oldest = one.Revision;
+                        return ToLineAsync(
                             session,
                             one,
                             text,
                             patch.GetValue(session) ? PatchOf(session, one, range, cancellationToken) : null,
                             token
-                        )
+                        );
+                    }
                 );
             long count = await PrintAsync(session, lines, bounds.Limit, jsonName: "revisions", jsonEnd: () => "");
             if (count == bounds.Limit)
@@ -107,9 +111,16 @@ internal sealed class LogCommand
 
             if (compacted > 1 || count == 0)
             {
+                string[] retained =
+                    compacted > 1 ? await RetentionCommand.PrefixesAsync(session, cancellationToken) : [];
+                string? inner = Array.Find(retained, one =>
+                    one.Length > text.Length && one.StartsWith(text, StringComparison.Ordinal)
+                );
+                string loss = oldest <= compacted ? "lack the changes of erased keys" : "are compacted";
                 session.Note(
                     (count == 0 ? "no changes" : "the history ends here")
-                        + (compacted > 1 ? $"; revisions up to {compacted} are compacted" : "")
+                        + (compacted > 1 ? $"; revisions up to {compacted} {loss}" : "")
+                        + (inner is null ? "" : $". A retention may have more: kvctl log {ShellSyntax.Word(inner)}")
                 );
             }
 
@@ -224,15 +235,19 @@ internal sealed class LogCommand
         RevisionSummary revision,
         KeyRange range,
         CancellationToken cancellationToken
-    ) =>
-        session.Client.History.DiffAsync(
-            revision is { Changes: [var only] } && revision.Puts + revision.Deletes == 1
-                ? KeyRange.Only(only.Key)
-                : range,
-            Moment.FromRevision(revision.Revision - 1),
-            new() { To = Moment.FromRevision(revision.Revision), Consistency = session.Consistency },
-            cancellationToken
-        );
+    )
+    {
+        // The range may hold other keys whose history is erased.
+        IEnumerable<KeyRange> parts =
+            revision.Changes.Count == revision.Puts + revision.Deletes
+                ? revision.Changes.Select(change => change.Key).Distinct().Select(key => KeyRange.Only(key))
+                : [revision.CommonPrefix.Length > range.Start.Length ? KeyRange.Prefix(revision.CommonPrefix) : range];
+        DiffOptions options = new() { To = Moment.FromRevision(revision.Revision), Consistency = session.Consistency };
+        Moment before = Moment.FromRevision(revision.Revision - 1);
+        return parts
+            .ToAsyncEnumerable()
+            .SelectMany(part => session.Client.History.DiffAsync(part, before, options, cancellationToken));
+    }
 
     private static async ValueTask<LogLine> ToLineAsync(
         Session session,
@@ -267,7 +282,8 @@ internal sealed class LogCommand
             ),
         ];
         long omitted = revision.Puts + revision.Deletes - lines.Length;
-        string why = ChangeFormat.Why(revision.Info, "  ");
+        string why =
+            ChangeFormat.Why(revision.Info, "  ") + (revision.UndoneBy > 0 ? $"  undone by {revision.UndoneBy}" : "");
         if (omitted == 0 && lines is [var only])
         {
             return $"{head}{only[..^1]}{why}\n";
@@ -299,9 +315,11 @@ internal sealed class LogCommand
             common.Length > typedPrefix.Length && TerminalEscaper.Line(revision.CommonPrefix.Span) == common
                 ? common
                 : typedPrefix;
-        bool suggestsUndo = revision is { Deletes: > 0, Changes: not [{ Kind: KeyChangeKind.Expire }, ..] };
+        string scope = typedPrefix.Length == 0 ? "" : $" --prefix {ShellSyntax.Word(typedPrefix)}";
+        bool suggestsUndo =
+            revision is { Deletes: > 0, UndoneBy: 0, Changes: not [{ Kind: KeyChangeKind.Expire }, ..] };
         return $"    and {omitted} more: kvctl diff {ShellSyntax.Word(prefix)} --from {revision.Revision - 1} --to {revision.Revision} --keys-only\n"
-            + (suggestsUndo ? $"    to undo this: kvctl undo {revision.Revision}\n" : "");
+            + (suggestsUndo ? $"    to undo this: kvctl undo {revision.Revision}{scope}\n" : "");
     }
 
     /// <summary>

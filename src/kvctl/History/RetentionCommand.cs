@@ -1,3 +1,4 @@
+using RaftStore.Client;
 using RaftStore.Contracts;
 using RaftStore.Kvctl.Admin;
 using RaftStore.Kvctl.Sessions;
@@ -18,6 +19,24 @@ internal static class RetentionCommand
             CreateDelete(),
         };
 
+    /// <summary>The prefixes of the retentions that the caller may see.</summary>
+    public static async Task<string[]> PrefixesAsync(Session session, CancellationToken cancellationToken)
+    {
+        try
+        {
+            RetentionList all = await session.Client.Maintenance.RetentionsAsync(
+                session.Consistency,
+                cancellationToken
+            );
+            return [.. all.Retentions.Select(one => one.Prefix)];
+        }
+        catch (RaftStoreException e) when (e.Status == 404)
+        {
+            // During an upgrade, the node may be one that has no retentions.
+            return [];
+        }
+    }
+
     private static Command CreateSet()
     {
         TextArgument prefix = new("PREFIX", "The start of the keys, such as config/.");
@@ -27,7 +46,17 @@ internal static class RetentionCommand
             "SIZE",
             "The space to reserve in the quota. If it runs out, the oldest changes go. Default: as before, else 8MiB."
         );
-        Command set = new("set", "Sets the retention of a prefix. Retentions cannot nest.") { prefix, age, size };
+        YesOption yes = new();
+        Command set = new(
+            "set",
+            "Sets the retention of a prefix. Retentions cannot nest. On a terminal, it asks before it lowers one."
+        )
+        {
+            prefix,
+            age,
+            size,
+            yes,
+        };
         set.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             string name = Encoding.UTF8.GetString(session.PrefixBytes(prefix.GetValue(session)));
@@ -35,12 +64,23 @@ internal static class RetentionCommand
                 Moment.TryParse(age.GetValue(session), out Moment? moment) && moment.Age is { } given
                     ? given
                     : throw new UsageException("AGE needs a number and a unit, such as 90d or 12h");
-            RetentionList all = await session.Client.Maintenance.SetRetentionAsync(
-                name,
-                kept,
-                QuotaCommand.ParseSize(size.GetValue(session)),
-                cancellationToken
-            );
+            long? maxBytes = QuotaCommand.ParseSize(size.GetValue(session));
+            RetentionList all = await session.Client.Maintenance.RetentionsAsync(cancellationToken: cancellationToken);
+            if (
+                all.Retentions.Any(one =>
+                    one.Prefix == name && (kept.TotalMilliseconds < one.AgeMs || maxBytes < one.MaxBytes)
+                )
+                && !await yes.ConfirmHistoryLossAsync(
+                    session,
+                    $"the history of '{name}' beyond the lower limit",
+                    cancellationToken
+                )
+            )
+            {
+                return ExitCode.NotFound;
+            }
+
+            all = await session.Client.Maintenance.SetRetentionAsync(name, kept, maxBytes, cancellationToken);
             return Print(session, all with { Retentions = [.. all.Retentions.Where(one => one.Prefix == name)] });
         });
         return set;

@@ -202,6 +202,7 @@ internal static class GetCommand
         string staleness = result.Staleness is { } age
             ? $"staleness        at most {age.TotalMilliseconds:0} ms\n"
             : "";
+        string why = ChangeFormat.Why(item.LastChange, "\nwhy              ");
         return $"""
                 key              {TerminalEscaper.Line(item.Key.Span)}
                 size             {TextFormat.Count(item.Value.Length, "byte")}
@@ -209,10 +210,7 @@ internal static class GetCommand
                 mod revision     {item.ModRevision}
                 version          {item.Version}
                 time             {ChangeFormat.Time(item.LastChange)}
-                author           {ChangeFormat.Author(item.LastChange)}{ChangeFormat.Why(
-                    item.LastChange,
-                    "\nwhy              "
-                )}
+                author           {ChangeFormat.Author(item.LastChange)}{why}
                 store revision   {result.Revision}
 
                 """

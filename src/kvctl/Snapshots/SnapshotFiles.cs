@@ -381,7 +381,9 @@ internal static class SnapshotFiles
         $"""
             restored revision {restored.Revision} of {DescribeSource(from, restored)}
             new cluster {plan.Cluster}, its only member {plan.Name}; its revision continues from {plan.Revision}
-            all earlier revisions are compacted; the store takes {TextFormat.Size(restored.LiveBytes)} of its quota
+            earlier revisions are compacted, except in retentions; the store takes {TextFormat.Size(
+                restored.LiveBytes
+            )} of its quota
             start it:  {plan.StartCommand(target.Data, target.KeyFile.Path)}
 
             """;

@@ -37,7 +37,7 @@ internal static class ChangeFormat
     {
         string undo = info?.Undid > 0 ? $"undoes {info.Undid} " : "";
         string revert = info?.RevertedTo > 0 ? $"reverts to {info.RevertedTo} " : "";
-        string why = undo + revert + (info?.Message is { } message ? $"\"{TerminalEscaper.Line(message)}\"" : "");
+        string why = undo + revert + (info?.Message is { } message ? Quote(message) : "");
         return why.Length == 0 ? "" : separator + why.TrimEnd();
     }
 
@@ -48,6 +48,8 @@ internal static class ChangeFormat
             KeyChangeKind.Expire => "expire",
             _ => "delete",
         };
+
+    private static string Quote(string message) => '"' + TerminalEscaper.Line(message).Replace("\"", "\\\"") + '"';
 }
 
 /// <summary>

@@ -15,8 +15,8 @@ namespace RaftStore.Simulation.Retentions;
 /// <param name="cover">Is told of the rare situations that a check meets.</param>
 internal sealed class RetentionModel(Action<string> cover) : IDisposable
 {
-    /// <summary>More than any version counts beside its key and value, with a tombstone and a note.</summary>
-    private const int OverheadBytes = 500;
+    /// <summary>More than any version counts beside its key and value, with a tombstone and two notes.</summary>
+    private const int OverheadBytes = 800;
 
     private readonly KvStore _store = KvStore.ForNewLog();
 
@@ -26,7 +26,7 @@ internal sealed class RetentionModel(Action<string> cover) : IDisposable
         .. Enumerable.Repeat(new Revision(Items.Empty.WithComparers(StringComparer.Ordinal), [], 0, default, null), 2),
     ];
     private readonly SortedDictionary<string, Promise> _promises = new(StringComparer.Ordinal);
-    private readonly List<(string Prefix, long Before, long Index)> _erasures = [];
+    private readonly List<(string Prefix, long Before, long Index, bool HasValues)> _erasures = [];
 
     public KvView View => _store.Current;
 
@@ -91,7 +91,7 @@ internal sealed class RetentionModel(Action<string> cover) : IDisposable
         }
 
         SimAssert.That(
-            !IsErased(prefix, revision, view) && _revisions[(int)revision] is not null,
+            !IsErased(prefix, revision, view, isCertain: true) && _revisions[(int)revision] is not null,
             $"{what} can be read"
         );
         RangeCursor cursor = reader.Read(new RangeQuery(range) { Revision = revision });
@@ -122,9 +122,11 @@ internal sealed class RetentionModel(Action<string> cover) : IDisposable
                 .Select(item => $"{item.Key}={item.Value}"),
         ];
 
-    private bool IsErased(string prefix, long revision, KvView view) =>
+    /// <param name="isCertain">True to leave out the erasures that found no readable value, and so may hide nothing.</param>
+    private bool IsErased(string prefix, long revision, KvView view, bool isCertain = false) =>
         _erasures.Exists(one =>
             one.Index <= view.AppliedIndex
+            && (one.HasValues || !isCertain)
             && revision < one.Before
             && (IsWithin(prefix, one.Prefix) || IsWithin(one.Prefix, prefix))
         );
@@ -159,7 +161,18 @@ internal sealed class RetentionModel(Action<string> cover) : IDisposable
     {
         if (CommandLayout.TryRead(command, out CompactCommand erase) && !erase.Prefix.IsEmpty)
         {
-            _erasures.Add((TextOf(erase.Prefix), erase.Revision, View.AppliedIndex));
+            string prefix = TextOf(erase.Prefix);
+            bool hasValues = Enumerable
+                .Range(1, (int)erase.Revision)
+                .Any(number =>
+                    _revisions[number]
+                        ?.Changes.Any(change =>
+                            IsWithin(change.Key, prefix)
+                            && _revisions[number - 1]?.Items.ContainsKey(change.Key) == true
+                            && number > before.Past.Oldest(KvRange.Only(Encoding.Latin1.GetBytes(change.Key)))
+                        ) == true
+                );
+            _erasures.Add((prefix, erase.Revision, View.AppliedIndex, hasValues));
         }
         else if (CommandLayout.TryRead(command, out SetRetentionCommand set))
         {
@@ -218,7 +231,7 @@ internal sealed class RetentionModel(Action<string> cover) : IDisposable
             foreach (string key in keys)
             {
                 SimAssert.That(
-                    !IsErased(key, revert.To, before)
+                    !IsErased(key, revert.To, before, isCertain: true)
                         && ItemsAt(key, revert.To).SequenceEqual(ItemsAt(key, View.Revision)),
                     $"a revert of '{key}' does not give revision {revert.To}, which must be readable"
                 );

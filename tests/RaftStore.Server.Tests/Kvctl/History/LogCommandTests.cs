@@ -43,7 +43,7 @@ public sealed class LogCommandTests
             9  2020-01-01T12:00:00.000Z  ada  1000 deletes
                 delete p/big/1
                 and 999 more: kvctl diff p/big/ --from 8 --to 9 --keys-only
-                to undo this: kvctl undo 9
+                to undo this: kvctl undo 9 --prefix p/
             8  2020-01-01T12:00:00.000Z?  ci (token)  put p/a
             7  9020-01-01T12:00:00.000Z?  bob  put p/a
             6  unknown  unknown  put p/a
@@ -127,6 +127,11 @@ public sealed class LogCommandTests
 
     private static ScriptedServer Serve(RevisionChanges[] revisions) =>
         new(request =>
-            PathOf(request) == "/v1/changes" ? Of(new ChangeLogResponse(5, revisions)) : Of(new MomentResponse(9, 5))
+            PathOf(request) switch
+            {
+                "/v1/changes" => Of(new ChangeLogResponse(5, revisions)),
+                "/v1/retentions" => Of(new RetentionList(9, [])),
+                _ => Of(new MomentResponse(9, 5)),
+            }
         );
 }

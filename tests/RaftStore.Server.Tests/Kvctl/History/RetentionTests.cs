@@ -1,4 +1,5 @@
 using System.Net.Http.Json;
+using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
 using RaftStore.Client;
@@ -46,7 +47,7 @@ public sealed class RetentionTests : IAsyncLifetime
             await OkAsync("compact 5")
         );
 
-        Assert.Matches(@"config/ +90d +8 MiB .* revision 0, ", await OkAsync("retention list"));
+        Assert.Matches(@"config/ +90d +8 MiB .* revision 1\n", await OkAsync("retention list"));
         Assert.Matches("^3\t2\t2\t.*\n2\t1\t1\t.*\tanonymous\t\"first\"\n$", await OkAsync("history config/a"));
         Assert.Matches("^4 .*\n3 .*\n2 .* put config/a  \"first\"\n$", await OkAsync("log config/"));
         Assert.Equal("1", (await OkAsync($"get config/a --at {Moment.Format(first)}")).TrimEnd());
@@ -170,6 +171,79 @@ public sealed class RetentionTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task CompactPrefix_WithinARetention_LeavesTheLogAndTheOtherKeys()
+    {
+        await OkAsync("retention set config/ 1h");
+        await OkAsync("put config/web 1");
+        await OkAsync("put config/db s3cret -m private");
+        await _client.Txn().Put("config/web", "2").Put("config/app", "1").CommitAsync();
+        await OkAsync("put config/db new");
+        await OkAsync("compact 5");
+
+        Assert.Contains("nothing was erased", await OkAsync("compact 0s --prefix config/typo"));
+        Assert.Contains("config/web", await OkAsync("diff config/ --from 2"));
+        Assert.Contains("no history before revision 5", await OkAsync("compact 0s --prefix config/db"));
+
+        Shell.Ran log = await RunAsync("log config/ --patch");
+        Assert.Matches("(?s)^4 .*-1\n\\+2\n.*\n2 .*\\+1\n$", log.Text);
+        Assert.DoesNotMatch("s3cret|private|config/db", log.Text + await OkAsync("log config/ --since 2"));
+        Assert.Contains("lack the changes of erased keys", log.Error);
+        (await RunAsync("revert config/ --to 2 --yes")).AssertReports(2, "The history of 'config/db' was erased");
+        Assert.Contains("revision 1\n", await OkAsync("retention list"));
+        Assert.Contains("no history before revision 5", await OkAsync("compact 2 --prefix config/db"));
+    }
+
+    [Theory]
+    [InlineData("log", "kvctl log config/")]
+    [InlineData("log config", "kvctl log config/")]
+    [InlineData("diff --from 1h", "'config/' has a retention")]
+    [InlineData("list conf --at 2", "'config/' has a retention")]
+    public async Task Request_WiderThanARetention_NamesIt(string line, string hint)
+    {
+        await OkAsync("retention set config/ 1h");
+        await OkAsync("put config/a 1");
+        await OkAsync("put config/a 2");
+        await OkAsync("compact 3");
+
+        Assert.Contains(hint, (await RunAsync(line)).Error);
+    }
+
+    [Fact]
+    public async Task Retention_OfAQuietPrefix_KeepsItsStartTimeAndWarnsBeforeItIsLowered()
+    {
+        await OkAsync("put config/a 1");
+        await OkAsync("compact 2");
+        await OkAsync("retention set config/ 1h");
+        RetentionInfo first = Assert.Single((await _client.Maintenance.RetentionsAsync()).Retentions);
+        await Eventually.PassAsync(TimeSpan.FromMilliseconds(50));
+        await OkAsync("put other 1");
+        await OkAsync("put other 2");
+        await OkAsync("compact 3");
+
+        Assert.Equal(first, Assert.Single((await _client.Maintenance.RetentionsAsync()).Retentions));
+        Assert.Equal("1", (await OkAsync($"get config/a --at {Moment.Format(first.OldestTime!.Value)}")).TrimEnd());
+        Assert.Equal("", (await RunAsync("retention set config/ 2h")).Error);
+        Assert.Contains("for good", (await RunAsync("retention set config/ 6m")).Error);
+        Assert.Contains("for good", (await RunAsync("retention set config/ 6m --size 16")).Error);
+    }
+
+    [Fact]
+    public async Task Log_AfterUndos_MarksOnlyWhatIsUndoneAsAWhole()
+    {
+        await OkAsync("retention set config/ 1h");
+        await _client.Txn().Put("config/a", "1").Put("other", "1").CommitAsync();
+        await OkAsync("put config/b 1");
+        await OkAsync("compact 3");
+
+        await OkAsync("undo 2 --prefix config/ --yes");
+        await OkAsync("undo 3 --yes");
+        Assert.Matches("\n3 .* undone by 5\n2 .* put config/a\n$", await OkAsync("log config/"));
+
+        await OkAsync("undo 5 --yes");
+        Assert.Matches("\n5 .* undone by 6\n4 .*\n3 .* put config/b\n", await OkAsync("log config/"));
+    }
+
+    [Fact]
     public async Task Retention_OutOfSpace_SaysHowFarBackItReaches()
     {
         await OkAsync("retention set config/ 1h --size 1KiB");
@@ -236,6 +310,43 @@ public sealed class RetentionTests : IAsyncLifetime
         Assert.Contains("\"f\u00FCr <b>100%41\\n\\u{1b}[2J\"\n", await OkAsync("log"));
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Messages_OfOldRevisions_GiveWayToAPut(bool isRetained)
+    {
+        await OkAsync("settings set quotaBytes=1MiB");
+        await (isRetained ? OkAsync("retention set config/ 1h --size 64KiB") : Task.CompletedTask);
+        IRaftStoreClient verbose = _client.WithMessage(new string('m', 256));
+
+        // The messages alone are larger than the quota.
+        await Parallel.ForAsync(0, 1600, new ParallelOptions { MaxDegreeOfParallelism = 32 }, async (_, token) =>
+            await verbose.Txn().Put("a", "1").Put("config/x", "1").CommitAsync(token)
+        );
+        await _client.PutAsync("large", RandomNumberGenerator.GetBytes(600_000));
+
+        Assert.Equal("3\n", await OkAsync("list --count"));
+        Assert.Equal(isRetained, (await OkAsync("retention list")).Contains("(full)"));
+    }
+
+    [Fact]
+    public async Task Undo_InAFullStore_WorksForARetainedKey()
+    {
+        await OkAsync("settings set quotaBytes=1MiB");
+        await OkAsync("retention set config/ 1h --size 64KiB");
+        await OkAsync("put config/a good");
+        await OkAsync("put config/a evil");
+        for (int bytes = 1 << 19, key = 0; bytes > 0; key++)
+        {
+            byte[] value = RandomNumberGenerator.GetBytes(bytes);
+            bytes /= await Record.ExceptionAsync(() => _client.PutAsync($"{key}", value)) is null ? 1 : 2;
+        }
+
+        await OkAsync("undo 3 --yes");
+
+        Assert.Equal("config/a\tgood\n", await OkAsync("list config/"));
+    }
+
     [Fact]
     public async Task Message_AboveItsLimit_IsRefusedByEveryInterface()
     {
@@ -294,6 +405,12 @@ public sealed class RetentionTests : IAsyncLifetime
                 + await OkAsync("history ada/k --keys-only --user ada -o json")
         );
         Assert.DoesNotContain("hidden", await OkAsync("retention list --user ada"));
+        await OkAsync("compact 4 --user root");
+        Assert.DoesNotContain("hidden", (await RunAsync("diff --from 2 --user ada")).Error);
+        Assert.Equal(
+            (await RunAsync("get missing/k --at 3 --user ada")).Error,
+            (await RunAsync("get hidden/k --at 3 --user ada")).Error
+        );
         Assert.Equal(7, (await RunAsync("retention set ada/ 1h --user ada")).Code);
         Assert.Equal(7, (await RunAsync("compact 4 --prefix ada/ --user ada")).Code);
     }

@@ -1,9 +1,10 @@
 using RaftStore.Client;
 using RaftStore.Contracts;
+using RaftStore.Kvctl.Keys;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 
-namespace RaftStore.Kvctl.Keys;
+namespace RaftStore.Kvctl.History;
 
 /// <summary><c>kvctl compact REV</c>: drops the history before a revision.</summary>
 internal static class CompactCommand
@@ -36,8 +37,7 @@ internal static class CompactCommand
             Moment moment = MomentOption.Parse(revision.Name, revision.GetValue(session));
             string? only = prefix.GetValue(session);
             KeyRange range = KeyRange.Prefix(session.PrefixBytes(only ?? ""));
-            string of = only is null ? "" : $" of '{only}'";
-            string[] spared = only is null ? await SparedAsync(session, cancellationToken) : [];
+            string[] spared = only is null ? await RetentionCommand.PrefixesAsync(session, cancellationToken) : [];
             string rest = string.Concat(
                 spared.Select(name =>
                     $"spared '{TerminalEscaper.Line(name)}', which has a retention; erase it with --prefix\n"
@@ -48,13 +48,10 @@ internal static class CompactCommand
             try
             {
                 target = await MomentOption.ResolveAsync(session, range, moment, cancellationToken);
-                if (
-                    !await yes.ConfirmHistoryLossAsync(
-                        session,
-                        $"the history{of} before revision {target}",
-                        cancellationToken
-                    )
-                )
+                string loss = only is null
+                    ? $"the history before revision {target}"
+                    : $"the history of '{only}' before revision {target}, and with it every diff, revert and read of a wider prefix before then,";
+                if (!await yes.ConfirmHistoryLossAsync(session, loss, cancellationToken))
                 {
                     return ExitCode.NotFound;
                 }
@@ -72,27 +69,22 @@ internal static class CompactCommand
                 return ExitCode.Ok;
             }
 
-            session.Print(
-                new(spared, present, target),
-                KeysJson.Default.CompactOutput,
-                $"revisions {target} to {present}{of} can be read\n{rest}"
-            );
+            string done = $"revisions {target} to {present} can be read\n{rest}";
+            if (only is not null)
+            {
+                long oldest = (
+                    await session.Client.History.ResolveAsync(range, null, cancellationToken: cancellationToken)
+                ).CompactedRevision;
+                done =
+                    oldest < target
+                        ? $"'{only}' has no old value before revision {target}, so nothing was erased; current values stay\n"
+                        : $"'{only}' has no history before revision {oldest} now; current values stay\n";
+                target = oldest;
+            }
+
+            session.Print(new(spared, present, target), KeysJson.Default.CompactOutput, done);
             return ExitCode.Ok;
         });
         return command;
-    }
-
-    private static async Task<string[]> SparedAsync(Session session, CancellationToken cancellationToken)
-    {
-        try
-        {
-            RetentionList all = await session.Client.Maintenance.RetentionsAsync(cancellationToken: cancellationToken);
-            return [.. all.Retentions.Select(one => one.Prefix)];
-        }
-        catch (RaftStoreException e) when (e.Status == 404)
-        {
-            // During an upgrade, the node may be one that has no retentions.
-            return [];
-        }
     }
 }
