@@ -10,13 +10,20 @@ public sealed class KubernetesTests(ITestOutputHelper output)
     private const string ConfigMaps = "/api/v1/namespaces/default/configmaps",
         Deployments = "/apis/apps/v1/namespaces/default/deployments";
 
-    [Fact]
-    public async Task ControlPlane_ThroughFailuresAndARestore_KeepsWorking()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task ControlPlane_ThroughFailuresAndARestore_KeepsWorking(bool hasRetention)
     {
         Requires.Programs("kubeadm", "kube-apiserver", "kube-controller-manager", "etcdctl");
         using ControlPlane plane = await ControlPlane.CreateAsync();
         using Store store = new(plane.Pki, isEtcd: false);
         await store.StartAsync();
+        if (hasRetention)
+        {
+            await Programs.RunAsync(store.KvctlCommand("retention", "set", "/registry/", "90d"));
+        }
+
         string preflight = await plane.PreflightAsync(store);
         Assert.Contains("validating the external etcd version", preflight);
         Assert.DoesNotContain("ExternalEtcd", preflight);
