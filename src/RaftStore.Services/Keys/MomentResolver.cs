@@ -1,7 +1,6 @@
 using System.Text;
 using RaftStore.Contracts;
 using RaftStore.Kv;
-using RaftStore.Kv.Auth;
 using RaftStore.Kv.History;
 using RaftStore.Services.Errors;
 
