@@ -16,7 +16,7 @@ namespace RaftStore.Kv.Commands;
 /// </remarks>
 internal sealed class RevertCheck(ApplyContext entry, RevertCommand command)
 {
-    /// <summary>How far the notes of reverts may take a full store beyond its quota.</summary>
+    /// <summary>How far the notes of reverts within retentions may take a full store beyond its quota.</summary>
     private const int NoteGraceBytes = 32 << 10;
 
     /// <summary>A reverted key is found and compared twice, and then written.</summary>
@@ -31,9 +31,13 @@ internal sealed class RevertCheck(ApplyContext entry, RevertCommand command)
     );
     private KvResult? _refusal;
 
+    // From version 20, the revert's note adds to the live data.
+    private readonly long _noteBytes =
+        entry.State.Rules < RulesVersion.V20 ? 0 : (entry.State.Note ?? new(Message: null)).ChargedBytes;
+
     // What the revert does to the store: the net growth of the live data, the size of the versions that it puts, and
     // the growth of the history by replaced versions and tombstones.
-    private long _growthBytes = NoteBytes(entry.State);
+    private long _growthBytes;
     private long _putBytes;
     private long _historyBytes;
 
@@ -49,7 +53,11 @@ internal sealed class RevertCheck(ApplyContext entry, RevertCommand command)
 
     /// <summary>The bytes that history may take after the revert.</summary>
     private long HistoryRoomBytes =>
-        Math.Clamp(_state.FreeBytes - _state.SharedNoteBytes - _growthBytes, 0, _state.Limits.MaxHistoryBytes);
+        Math.Clamp(
+            _state.FreeBytes - _state.SharedNoteBytes - _growthBytes - _noteBytes,
+            0,
+            _state.Limits.MaxHistoryBytes
+        );
 
     /// <summary>
     /// True if a revert writes a key, given its version at the target revision and its newest version.
@@ -203,7 +211,8 @@ internal sealed class RevertCheck(ApplyContext entry, RevertCommand command)
         // The replaced versions must stay in the history, or the revert could not be reverted, and no watcher would see
         // it. In a full store, a retention must do.
         fits &= _historyBytes <= Math.Max(HistoryRoomBytes, _retainedBytes);
-        if (Puts > 0 && !_state.HasCapacityFor(_growthBytes))
+        bool isNoteFree = _retainedBytes > 0 && _state.FreeBytes > -NoteGraceBytes;
+        if (Puts > 0 && !_state.HasCapacityFor(_growthBytes + (isNoteFree ? 0 : _noteBytes)))
         {
             return entry.Unchanged(KvStatus.QuotaReached);
         }
@@ -260,10 +269,4 @@ internal sealed class RevertCheck(ApplyContext entry, RevertCommand command)
             _usage[meter] = _usage.GetValueOrDefault(meter) + growth;
         }
     }
-
-    /// <summary>What the revert's note adds to the live data. It must not stop an undo in a full store.</summary>
-    private static long NoteBytes(KvState state) =>
-        state.Rules < RulesVersion.V20 || state.FreeBytes is < NoteGraceBytes and > -NoteGraceBytes
-            ? 0
-            : (state.Note ?? new(Message: null)).ChargedBytes;
 }
