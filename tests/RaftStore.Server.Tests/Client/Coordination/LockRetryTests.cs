@@ -1,7 +1,6 @@
 using System.Net;
 using System.Net.Http.Json;
 using RaftStore.Contracts;
-using RaftStore.Services;
 using RaftStore.Simulation;
 using RaftStore.Simulation.Machines;
 
@@ -26,7 +25,7 @@ public sealed class LockRetryTests
 
             Task<HttpResponseMessage> retry = PostAsync(cluster, cluster.Nodes[1], "mine");
             await cluster.DelayAsync(TimeSpan.FromSeconds(1));
-            await leave.CancelOnContextAsync();
+            leave.Cancel();
             await Assert.ThrowsAnyAsync<OperationCanceledException>(() => first);
             await cluster.DelayAsync(2 * Ttl);
             await holder.DisposeAsync();
