@@ -25,7 +25,7 @@ public sealed class LockRetryTests
 
             Task<HttpResponseMessage> retry = PostAsync(cluster, cluster.Nodes[1], "mine");
             await cluster.DelayAsync(TimeSpan.FromSeconds(1));
-            leave.Cancel();
+            await ClientRuntime.CancelAsync(leave);
             await Assert.ThrowsAnyAsync<OperationCanceledException>(() => first);
             await cluster.DelayAsync(2 * Ttl);
             await holder.DisposeAsync();
