@@ -198,7 +198,7 @@ if [[ -z $program ]]; then
   say "Building the benchmark …"
   project=$REPO/bench/RaftStore.VersusEtcd
   with_build_lock quietly dotnet_build "$project" -c Release || die "$WRAPPER_FAILED" "The build failed; its output is above."
-  program=$project/bin/Release/net10.0/RaftStore.VersusEtcd.dll
+  program=$project/bin/Release/net11.0/RaftStore.VersusEtcd.dll
 fi
 
 code=0

@@ -45,7 +45,7 @@ cp "$REPO/docs/site/docfx.json" "$work"
 # The project that compiles the pages' snippets references every package, so its output has all assemblies for the API reference.
 say "Building the packages for the .NET reference. The first time takes a few minutes …"
 dotnet_build "$REPO/tests/RaftStore.Conventions.Tests" -clp:NoSummary -p:GenerateDocumentationFile=true
-ln -s "$REPO/tests/RaftStore.Conventions.Tests/bin/Release/net10.0" "$work/assemblies"
+ln -s "$REPO/tests/RaftStore.Conventions.Tests/bin/Release/net11.0" "$work/assemblies"
 ln -s "$(dotnet --list-runtimes | sed -nE 's/^Microsoft.AspNetCore.App (10\.[^ ]*) \[(.*)\]$/\2\/\1/p' | tail -1)" "$work/framework"
 
 say "Building the site …"

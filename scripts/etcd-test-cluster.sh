@@ -17,7 +17,7 @@ set -euo pipefail
 base_port=${BASE_PORT:-24600} election_ms=${ELECTION_MS:-300}
 data=${TMPDIR:-/tmp}/raftstore-etcd-tests.$base_port
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
-server=$root/src/raftstore/bin/Release/net10.0/raftstore
+server=$root/src/raftstore/bin/Release/net11.0/raftstore
 
 client() { echo "127.0.0.1:$((base_port + 10 * $1))"; }
 peer() { echo "127.0.0.1:$((base_port + 10 * $1 + 1))"; }

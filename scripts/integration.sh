@@ -38,8 +38,7 @@
 #
 #   Processes     the tests that start our programs and scripts, among them the
 #                 README, most guides, and lintian on the Debian package
-#   Analyzers     a strict build of everything, with all analyzers, and also for
-#                 .NET 8
+#   Analyzers     a strict build of everything, with all analyzers
 #   Simulator     SEEDS=N (2000) runs, which must reach every coverage point
 #   Mutants       every known bug must be noticed (scripts/mutants.sh)
 #   Release       scripts/package.sh builds a release into dist/
@@ -83,7 +82,7 @@
 #   Kubernetes    kubeadm's checks, kube-apiserver and the controller manager;
 #                 objects and users move from etcd and back in snapshot files
 #   Packages      packs the libraries and kvctl, builds programs from the packages
-#                 alone, also for .NET 8, and runs the sample with Aspire; builds
+#                 alone, and runs the sample with Aspire; builds
 #                 the programs for macOS
 #   Pods          nodes in network namespaces: DNS names, IPv4 and IPv6,
 #                 certificates, nginx and HAProxy; needs root
@@ -381,7 +380,7 @@ test_clusters() {
 
 # Runs the suite's folder of RaftStore.Integration. Its tests print what they measure.
 test_suite() {
-  run_tests tests/RaftStore.Integration/bin/Release/net10.0/RaftStore.Integration.dll --filter "FullyQualifiedName~Integration.$suite." \
+  run_tests tests/RaftStore.Integration/bin/Release/net11.0/RaftStore.Integration.dll --filter "FullyQualifiedName~Integration.$suite." \
     --logger "console;verbosity=detailed" -- xUnit.ShowLiveOutput=true
 }
 

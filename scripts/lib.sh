@@ -42,7 +42,7 @@ refuse_extra() {
 
 require_dotnet() {
   command -v dotnet >/dev/null 2>&1 ||
-    die "$WRAPPER_FAILED" "dotnet is not on the PATH: install the .NET 10 SDK (https://dotnet.microsoft.com/download), then run this again."
+    die "$WRAPPER_FAILED" "dotnet is not on the PATH: install the .NET 11 SDK (https://dotnet.microsoft.com/download), then run this again."
 }
 
 # Makes sure that Debian packages are installed. Only root gets them installed; others are told what is missing.
@@ -249,8 +249,8 @@ build_product_locked() {
 
   generation=$(date +%Y%m%d-%H%M%S)-$$
   mkdir -p "$BUILD_DIR/$generation"
-  cp -R "$REPO/src/raftstore/bin/Release/net10.0" "$BUILD_DIR/$generation/raftstore"
-  cp -R "$REPO/src/kvctl/bin/Release/net10.0" "$BUILD_DIR/$generation/kvctl"
+  cp -R "$REPO/src/raftstore/bin/Release/net11.0" "$BUILD_DIR/$generation/raftstore"
+  cp -R "$REPO/src/kvctl/bin/Release/net11.0" "$BUILD_DIR/$generation/kvctl"
   printf '%s' "$fingerprint" >"$BUILD_DIR/$generation/sources.cksum"
   ln -sfn "$generation" "$BUILD_DIR/current"
   remove_old_builds

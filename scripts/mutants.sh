@@ -31,4 +31,4 @@ build_mutants() {
 check_arguments "$@"
 require_dotnet
 with_build_lock build_mutants
-exec dotnet "$tool/bin/Release/net10.0/RaftStore.Mutants.dll" run "$@"
+exec dotnet "$tool/bin/Release/net11.0/RaftStore.Mutants.dll" run "$@"

@@ -32,4 +32,4 @@ with_build_lock quietly dotnet_build "$project" -c Release
 # Collect garbage only every 128 MiB: by then nearly everything that a run allocated is garbage. Runs take a fifth less time, and the process needs no more
 # memory at its peak. A value from the environment wins.
 export DOTNET_GCgen0size="${DOTNET_GCgen0size:-0x8000000}"
-exec dotnet "$project/bin/Release/net10.0/${project##*/}.dll" "$@"
+exec dotnet "$project/bin/Release/net11.0/${project##*/}.dll" "$@"

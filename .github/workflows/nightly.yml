@@ -29,5 +29,8 @@ jobs:
       - uses: actions/setup-dotnet@d4c94342e560b34958eacfc5d055d21461ed1c5d # v5.0.0
         with:
           global-json-file: global.json
+      - uses: actions/setup-node@a0853c24544627f65ddf259abe73b1d18a591444 # v5.0.0
+        with:
+          node-version-file: .ci/package.json
       - name: Run the default suites
         run: git config --global --add safe.directory "$PWD" && scripts/integration.sh

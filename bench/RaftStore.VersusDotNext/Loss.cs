@@ -156,7 +156,8 @@ internal static class Loss
                 .Select(place => Start(kind, firstPort, place, directory, "reads")),
         ];
         Task<Task<string?>> first = Task.WhenAny(readers.Select(reader => reader.StandardOutput.ReadLineAsync()));
-        string? state = await Task.WhenAny(first, Task.Delay(30_000)) == first ? await await first : null;
+        await ((Task)first).WaitAsync(TimeSpan.FromSeconds(30)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        string? state = first.IsCompleted ? await await first : null;
         Array.ForEach(readers, reader => reader.Kill());
         Array.ForEach(readers, reader => reader.Dispose());
         return (

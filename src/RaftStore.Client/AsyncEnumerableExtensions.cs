@@ -2,7 +2,7 @@ using System.Runtime.CompilerServices;
 
 namespace RaftStore.Client;
 
-/// <summary>.NET 8 has no LINQ for asynchronous sequences.</summary>
+/// <summary>LINQ's <c>Select</c> would resume on the caller's synchronization context.</summary>
 internal static class AsyncEnumerableExtensions
 {
     public static async IAsyncEnumerable<TResult> MapAsync<T, TResult>(

@@ -13,7 +13,7 @@ public static class RaftStoreDataProtectionExtensions
     /// share one initial key.
     /// </summary>
     /// <remarks>
-    /// The keys are stored unencrypted, unless you also call a <c>ProtectKeysWith…</c> method. On .NET 10, keys can be
+    /// The keys are stored unencrypted, unless you also call a <c>ProtectKeysWith…</c> method. Keys can be
     /// deleted through <c>XmlKeyManager.DeleteKeys</c>.
     /// </remarks>
     /// <param name="builder">The result of <c>AddDataProtection</c>.</param>

@@ -18,12 +18,7 @@ namespace RaftStore.DataProtection;
     "VSTHRD002",
     Justification = "The interface is synchronous, and the client never uses the caller's synchronization context."
 )]
-internal sealed class RaftStoreXmlRepository(IRaftStoreClient client, string prefix)
-#if NET9_0_OR_GREATER
-    : IDeletableXmlRepository
-#else
-    : IXmlRepository
-#endif
+internal sealed class RaftStoreXmlRepository(IRaftStoreClient client, string prefix) : IDeletableXmlRepository
 {
     /// <summary>
     /// The maximum length of an element's friendly name; longer names are truncated. The names that Data Protection
@@ -99,7 +94,6 @@ internal sealed class RaftStoreXmlRepository(IRaftStoreClient client, string pre
         }
     }
 
-#if NET9_0_OR_GREATER
     /// <summary>
     /// Deletes in the caller's order, and stops at the first failure. Deleting in the caller's order ensures that a
     /// revocation is never deleted before the revoked key.
@@ -138,5 +132,4 @@ internal sealed class RaftStoreXmlRepository(IRaftStoreClient client, string pre
 
         public int? DeletionOrder { get; set; }
     }
-#endif
 }

@@ -74,7 +74,7 @@ internal static class EtcdJson
         JsonSerializer.Serialize(json, message, TypeOf<T>());
     }
 
-    private static JsonTypeInfo<T> TypeOf<T>() => (JsonTypeInfo<T>)Options.GetTypeInfo(typeof(T));
+    private static JsonTypeInfo<T> TypeOf<T>() => Options.GetTypeInfo<T>();
 
     /// <summary>
     /// Copies JSON, renames its fields as in <c>rpc.proto</c>, and drops ignored fields. Renaming is needed because

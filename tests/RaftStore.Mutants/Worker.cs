@@ -79,7 +79,7 @@ internal sealed class Worker(string repository, string program) : IDisposable
 
     private Process Start()
     {
-        ProcessStartInfo start = new("dotnet", [$"tests/{program}/bin/Mutants/net10.0/{program}.dll"])
+        ProcessStartInfo start = new("dotnet", [$"tests/{program}/bin/Mutants/net11.0/{program}.dll"])
         {
             WorkingDirectory = repository,
             RedirectStandardInput = true,

@@ -21,11 +21,7 @@ public static class PemCertificate
         // puts the key into the user's key store, until the certificate is disposed of or collected.
         using (inMemory)
         {
-#if NET9_0_OR_GREATER
             return X509CertificateLoader.LoadPkcs12(inMemory.Export(X509ContentType.Pkcs12), password: null);
-#else
-            return new X509Certificate2(inMemory.Export(X509ContentType.Pkcs12));
-#endif
         }
     }
 }

@@ -26,7 +26,7 @@ public static class Html
                 '"' => escaped.Append("&quot;"),
                 '\'' => escaped.Append("&#39;"),
                 < 0x20 and not '\n' and not '\t' => escaped.Append('\uFFFD'),
-                _ => escaped.Append(rune.ToString()),
+                _ => escaped.Append(rune),
             };
         }
 

@@ -255,7 +255,8 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
             long done = load.Done;
             await session.Io.Error.WriteLineAsync(
                 $"{_clock.Elapsed.TotalSeconds, 5:0} s {done - before, 6} op/s   {done} succeeded, {load.NotApplied} refused, {load.Unknown} without "
-                    + $"a response{(faults.Now is { } now ? "   " + now : string.Empty)}"
+                    + $"a response{(faults.Now is { } now ? "   " + now : string.Empty)}",
+                CancellationToken.None
             );
             before = done;
         }

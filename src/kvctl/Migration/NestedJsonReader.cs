@@ -48,7 +48,7 @@ internal static class NestedJsonReader
     }
 
     /// <summary>
-    /// As in .NET 10, an empty array is an empty string, a number keeps its digits, and true is "True".
+    /// As in .NET 11, an empty array is an empty string, a number keeps its digits, and true is "True".
     /// </summary>
     private static byte[]? ValueOf(ref Utf8JsonReader reader)
     {

@@ -1,14 +1,13 @@
 using System.IO.Compression;
 using System.Text.RegularExpressions;
 using System.Xml.Linq;
-using RaftStore.Testing;
 
 namespace RaftStore.Integration.Packages;
 
 /// <summary>The NuGet packages, as a user gets them.</summary>
 public sealed class PackageTests
 {
-    /// <summary>The packages for applications. They also run on .NET 8.</summary>
+    /// <summary>The packages for applications.</summary>
     private static readonly string[] Libraries =
     [
         "RaftStore.Client",
@@ -41,12 +40,9 @@ public sealed class PackageTests
         Assert.Contains("raftstore", Named("tags").Single().Value);
         Assert.EndsWith(".", Named("description").Single().Value);
         Assert.NotEqual(0, package.GetEntry(Named("readme").Single().Value)!.Length);
-        foreach (string framework in Libraries.Contains(id) ? ["net8.0", "net10.0"] : new[] { "net10.0" })
-        {
-            Assert.NotNull(package.GetEntry($"lib/{framework}/{id}.dll"));
-            Assert.NotNull(package.GetEntry($"lib/{framework}/{id}.xml"));
-            Assert.NotNull(symbols.GetEntry($"lib/{framework}/{id}.pdb"));
-        }
+        Assert.NotNull(package.GetEntry($"lib/net11.0/{id}.dll"));
+        Assert.NotNull(package.GetEntry($"lib/net11.0/{id}.xml"));
+        Assert.NotNull(symbols.GetEntry($"lib/net11.0/{id}.pdb"));
 
         Assert.All(
             Named("dependency")
@@ -60,37 +56,15 @@ public sealed class PackageTests
         );
     }
 
-    /// <summary>The program brings its own runtime from NuGet, so .NET 8 need not be installed.</summary>
+    /// <summary>The program starts its own cluster, from the package RaftStore.Testing.</summary>
     [Fact]
-    public async Task Consumer_OnDotnet8_BuildsWithoutWarningsAndRuns()
+    public async Task Consumer_OfEveryLibrary_BuildsWithoutWarningsAndRuns()
     {
         using Workspace workspace = new();
-        WriteConsumer(workspace, "net8.0", Libraries);
-        await workspace.DotnetAsync(
-            "build",
-            "Consumer",
-            "--use-current-runtime",
-            "--self-contained",
-            "--output",
-            "out",
-            "-warnaserror"
-        );
-        await using RaftStoreTestCluster cluster = await RaftStoreTestCluster.StartAsync();
-
-        string output = await Programs.RunAsync(workspace.PathOf("out/Consumer"), cluster.ConnectionString);
-
-        Assert.Contains("Everything works on .NET 8.", output);
-    }
-
-    /// <summary>Here the program starts its own cluster, from the package RaftStore.Testing.</summary>
-    [Fact]
-    public async Task Consumer_OnDotnet10_BuildsWithoutWarningsAndRuns()
-    {
-        using Workspace workspace = new();
-        WriteConsumer(workspace, "net10.0", [.. Libraries, "RaftStore.Testing"]);
+        WriteConsumer(workspace, [.. Libraries, "RaftStore.Testing"]);
         await workspace.DotnetAsync("build", "Consumer", "--output", "out", "-warnaserror");
 
-        Assert.Contains("Everything works on .NET 10.", await workspace.DotnetAsync("out/Consumer.dll"));
+        Assert.Contains("Everything works on .NET 11.", await workspace.DotnetAsync("out/Consumer.dll"));
     }
 
     [Fact]
@@ -230,7 +204,7 @@ public sealed class PackageTests
         static string ProjectWith(string reference) =>
             $"""
                 <Project Sdk="Microsoft.NET.Sdk">
-                  <PropertyGroup><TargetFramework>net10.0</TargetFramework><NuGetAudit>false</NuGetAudit></PropertyGroup>
+                  <PropertyGroup><TargetFramework>net11.0</TargetFramework><NuGetAudit>false</NuGetAudit></PropertyGroup>
                   <ItemGroup>{reference}</ItemGroup>
                 </Project>
                 """;
@@ -264,7 +238,7 @@ public sealed class PackageTests
 
     private static void AssertPassed(string output) => Assert.Matches(@"Failed: +0, Passed: +[1-9]", output);
 
-    private static void WriteConsumer(Workspace workspace, string framework, string[] packages)
+    private static void WriteConsumer(Workspace workspace, string[] packages)
     {
         workspace.Write(
             "Consumer/Program.cs",
@@ -275,7 +249,7 @@ public sealed class PackageTests
             $"""
             <Project Sdk="Microsoft.NET.Sdk.Web">
               <PropertyGroup>
-                <TargetFramework>{framework}</TargetFramework>
+                <TargetFramework>net11.0</TargetFramework>
                 <Nullable>enable</Nullable>
                 <ImplicitUsings>enable</ImplicitUsings>
                 <IsAotCompatible>true</IsAotCompatible>

@@ -164,7 +164,7 @@ public sealed class WineTests
     {
         await using WineShell shell = await WineShell.InstallAsync();
         string name = $"RaftStore.{project}.Tests";
-        string assembly = Path.Combine(Repository.Root, "tests", name, "bin", "Release", "net10.0", $"{name}.dll");
+        string assembly = Path.Combine(Repository.Root, "tests", name, "bin", "Release", "net11.0", $"{name}.dll");
 
         string output = await shell.RunAsync([
             "dotnet",

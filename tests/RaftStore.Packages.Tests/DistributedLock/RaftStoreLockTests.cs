@@ -132,7 +132,7 @@ public sealed class RaftStoreLockTests(SingleNode node) : LockContractTests, IAs
     [InlineData("Ttl", 999, "", 0)]
     [InlineData("KeyPrefix", 1000, "\0", 0)]
     [InlineData("Owner", 1000, "", 901)]
-    public void Options_Invalid_FailAtStartupByName(string option, int ttlMs, string prefix, int ownerBytes)
+    public async Task Options_Invalid_FailAtStartupByName(string option, int ttlMs, string prefix, int ownerBytes)
     {
         using ServiceProvider services = new ServiceCollection()
             .AddRaftStoreDistributedLock(options =>
@@ -144,8 +144,8 @@ public sealed class RaftStoreLockTests(SingleNode node) : LockContractTests, IAs
             )
             .BuildServiceProvider();
 
-        Exception error = Assert.Throws<OptionsValidationException>(
-            services.GetRequiredService<IStartupValidator>().Validate
+        Exception error = await Assert.ThrowsAsync<OptionsValidationException>(() =>
+            services.GetRequiredService<IAsyncStartupValidator>().ValidateAsync()
         );
 
         Assert.StartsWith($"RaftStoreDistributedLockOptions.{option} ", error.Message);

@@ -104,9 +104,9 @@ internal sealed class KeyOperator(SimulatedWorld world)
 
     private void FillRandom(Span<byte> bytes)
     {
-        foreach (ref byte one in bytes)
+        for (int i = 0; i < bytes.Length; i++)
         {
-            one = (byte)_nonces.Below(256);
+            bytes[i] = (byte)_nonces.Below(256);
         }
     }
 }

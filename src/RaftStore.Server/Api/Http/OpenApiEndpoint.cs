@@ -154,7 +154,7 @@ internal sealed class OpenApiEndpoint(IServiceProvider services, CommonHeaders c
         {
             operation.RequestBody = new OpenApiRequestBody
             {
-                Content = new Dictionary<string, OpenApiMediaType> { [Octets] = binary },
+                Content = new Dictionary<string, IOpenApiMediaType> { [Octets] = binary },
             };
         }
 

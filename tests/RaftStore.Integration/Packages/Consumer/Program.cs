@@ -9,13 +9,9 @@ using RaftStore.Client;
 using var deadline = new CancellationTokenSource(TimeSpan.FromMinutes(2));
 CancellationToken ct = deadline.Token;
 
-#if NET10_0_OR_GREATER
 await using var cluster = await RaftStore.Testing.RaftStoreTestCluster.StartAsync();
 await (await cluster.WaitForLeaderAsync(ct)).KillAsync();
 string connectionString = cluster.ConnectionString;
-#else
-string connectionString = args[0];
-#endif
 
 using IHost first = await StartAsync(),
     second = await StartAsync();

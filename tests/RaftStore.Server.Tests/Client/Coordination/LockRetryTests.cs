@@ -1,5 +1,4 @@
 using System.Net;
-using System.Net.Http.Json;
 using RaftStore.Contracts;
 using RaftStore.Simulation;
 using RaftStore.Simulation.Machines;

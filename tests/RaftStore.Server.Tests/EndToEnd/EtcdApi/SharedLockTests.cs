@@ -1,5 +1,4 @@
 using System.Net;
-using System.Net.Http.Json;
 using Grpc.Core;
 using RaftStore.Client;
 using RaftStore.Contracts;

@@ -1,5 +1,4 @@
 using System.Net;
-using System.Net.Http.Json;
 using RaftStore.Cluster.Hosting;
 using RaftStore.Etcd;
 using RaftStore.Kv;
