@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Buffers.Text;
 using System.Text;
 using System.Text.Unicode;
 
@@ -9,7 +10,8 @@ namespace RaftStore.Client;
 /// a proxy might alter is sent as base64url in the <c>key64</c> parameter.
 /// </summary>
 /// <remarks>Proxies may remove <c>.</c> and <c>..</c> segments, merge empty segments, reject or rewrite control
-/// characters and backslashes, and re-encode bytes that are not UTF-8.
+/// characters and backslashes, and re-encode bytes that are not UTF-8. One that uses <see cref="Uri"/> may drop a
+/// trailing space.
 /// </remarks>
 internal static class KeyEncoding
 {
@@ -26,7 +28,7 @@ internal static class KeyEncoding
             throw new ArgumentException("A key has at least one byte.", nameof(key));
         }
 
-        return IsPlain(key) ? $"/v1/kv/{PercentEncode(key)}" : $"/v1/kv?key64={ToBase64Url(key)}";
+        return IsPlain(key) ? $"/v1/kv/{PercentEncode(key)}" : $"/v1/kv?key64={Base64Url.EncodeToString(key)}";
     }
 
     /// <summary>
@@ -34,12 +36,14 @@ internal static class KeyEncoding
     /// empty.
     /// </summary>
     public static (string Suffix, string Value) QueryValue(ReadOnlySpan<byte> bytes) =>
-        IsPlain(bytes) || IsPlainButForATrailingSlash(bytes) ? ("", PercentEncode(bytes)) : ("64", ToBase64Url(bytes));
+        IsPlain(bytes) || IsPlainButForATrailingSlash(bytes)
+            ? ("", PercentEncode(bytes))
+            : ("64", Base64Url.EncodeToString(bytes));
 
     /// <summary>True if no proxy would alter this key in a URL, so that the key needs no base64url encoding.</summary>
     public static bool IsPlain(ReadOnlySpan<byte> key)
     {
-        if (!Utf8.IsValid(key))
+        if (!Utf8.IsValid(key) || key.EndsWith((byte)' '))
         {
             return false;
         }
@@ -71,9 +75,6 @@ internal static class KeyEncoding
     /// </summary>
     private static bool IsPlainButForATrailingSlash(ReadOnlySpan<byte> bytes) =>
         bytes.Length > 1 && bytes[^1] == (byte)'/' && IsPlain(bytes[..^1]);
-
-    private static string ToBase64Url(ReadOnlySpan<byte> bytes) =>
-        Convert.ToBase64String(bytes).TrimEnd('=').Replace('+', '-').Replace('/', '_');
 
     private static bool IsFoldedSegment(ReadOnlySpan<byte> segment) =>
         segment.IsEmpty || segment.SequenceEqual("."u8) || segment.SequenceEqual(".."u8);

@@ -97,8 +97,8 @@ internal readonly struct AttemptResult
         error switch
         {
             not HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } => null,
-            { InnerException: AuthenticationException { Message: var why } }
-                when why.Contains("certificate", StringComparison.OrdinalIgnoreCase) =>
+            _ when error.GetBaseException() is AuthenticationException { Message: var why }
+                    && why.Contains("certificate", StringComparison.OrdinalIgnoreCase) =>
                 $"sent a certificate that is not trusted here, because {FaultIn(why)} ({why.TrimEnd('.')})",
             _ when error.GetBaseException().Message is var why
                     && why.Contains("alert", StringComparison.OrdinalIgnoreCase) =>
