@@ -96,8 +96,8 @@
 #   Upgrade       a rolling upgrade to a next version that only this suite
 #                 builds, and the way back
 #   Vault         Vault moves its storage from Consul, and fails over
-#   Wine          the .NET SDK for Windows, from conda-forge, installs kvctl under
-#                 Wine, and runs a cluster and the core's tests there; needs root
+#   Wine          the .NET runtime for Windows runs kvctl, a cluster and the
+#                 core's tests under Wine; needs root
 #   Zones         real delay between network namespaces: slow leaders, zones,
 #                 what distance costs, and ten minutes of overload
 #                 (OVERLOAD_SECONDS=N); needs root and an idle machine, so it
@@ -138,7 +138,7 @@ Monitoring    default  anyone  need_prometheus test_suite
 Failover      default  anyone  need_etcd test_suite
 Packages      default  anyone  need_nuget_packages test_suite
 Site          default  anyone  build_site
-Wine          default  root    need_nuget_packages need_wine test_suite
+Wine          default  root    need_wine need_windows_kvctl test_suite
 Mutants       default  anyone  run_mutants
 Analyzers     default  anyone  run_analyzers
 Conversations named    anyone  need_native test_suite
@@ -249,21 +249,40 @@ EOF
   chmod +x "$tools/wine-commands/$1"
 }
 
-# Under Debian 12's Wine 8, .NET 10 hangs now and then.
+# Puts .NET for Windows into $1. The frameworks come from NuGet. They lack dotnet.exe, for which conda-forge's older one will do.
+install_windows_dotnet() {
+  local version=11.0.0 framework pack
+  has micromamba || die 1 "Install micromamba (https://mamba.readthedocs.io)."
+  say "Installing .NET for Windows …"
+  micromamba create -q -y -p "$1" -c conda-forge --platform win-64 dotnet-runtime=10.0.0
+  for framework in Microsoft.NETCore.App Microsoft.AspNetCore.App; do
+    quietly dotnet package download "$framework.Runtime.win-x64@$version" --output "$1/packs"
+    pack=$1/packs/${framework,,}.runtime.win-x64/$version/runtimes/win-x64
+    mkdir -p "$1/dotnet/shared/$framework/$version"
+    find "$pack" -type f -exec cp -t "$1/dotnet/shared/$framework/$version" {} +
+  done
+  install -D -t "$1/dotnet/host/fxr/$version" "$1/dotnet/shared/Microsoft.NETCore.App/$version/hostfxr.dll"
+}
+
+# The files of the .NET tool, and a kvctl.exe that starts them.
+need_windows_kvctl() {
+  export WINDOWS_KVCTL=$BUILD_DIR/windows-kvctl
+  rm -rf "$WINDOWS_KVCTL"
+  with_build_lock quietly dotnet publish src/kvctl --runtime win-x64 --no-self-contained --output "$WINDOWS_KVCTL"
+  cp -R src/kvctl/bin/Release/net11.0/raftstore-server "$WINDOWS_KVCTL"
+}
+
+# Under Debian 12's Wine 8, .NET hangs now and then.
 need_wine() {
-  local sdk=$tools/windows-sdk
+  local runtime=$tools/windows-dotnet
   DEBIAN=trixie bootstrap_debian "$tools/wine-debian" --variant=essential --include=wine,wine64
   write_wine_command wine wine64
   write_wine_command wineserver wineserver64
   PATH=$tools/wine-commands:$PATH
-  if [[ ! -f $sdk/dotnet/dotnet.exe ]]; then
-    has micromamba || die 1 "Install micromamba (https://mamba.readthedocs.io)."
-    say "Installing the .NET SDK for Windows …"
-    micromamba create -q -y -p "$sdk" -c conda-forge --platform win-64 dotnet-sdk=10.0.100 dotnet-aspnetcore=10.0.0
-  fi
+  [[ -d $runtime/dotnet/host/fxr/11.0.0 ]] || install_windows_dotnet "$runtime"
 
   # Wine gets a directory of its own, so that the tests can end all of its processes.
-  export WINEPREFIX=$tools/wine WINEDEBUG=-all WINEPATH=Z:$sdk/dotnet DOTNET_ROOT_X64=Z:$sdk/dotnet
+  export WINEPREFIX=$tools/wine WINEDEBUG=-all WINEPATH=Z:$runtime/dotnet DOTNET_ROOT_X64=Z:$runtime/dotnet
   if [[ ! -d $WINEPREFIX ]]; then
     # On later versions of Windows, .NET hashes passwords with a function that Wine lacks.
     WINEDLLOVERRIDES=mscoree,mshtml= wine winecfg -v win7

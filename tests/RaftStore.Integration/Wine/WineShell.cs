@@ -3,8 +3,8 @@ using System.Diagnostics;
 namespace RaftStore.Integration.Wine;
 
 /// <summary>
-/// A new directory, in which the .NET SDK for Windows has installed kvctl as a tool. Runs Windows programs there under
-/// Wine, with ports of their own. scripts/integration.sh puts the SDK on Wine's PATH.
+/// Runs Windows programs under Wine, in a new directory and with ports of their own. scripts/integration.sh builds kvctl
+/// for Windows, and puts .NET on Wine's PATH.
 /// </summary>
 internal sealed class WineShell : IAsyncDisposable
 {
@@ -12,11 +12,13 @@ internal sealed class WineShell : IAsyncDisposable
 
     private WineShell()
     {
+        Directory.CreateDirectory(PathOf("tools"));
         Variables["BASE_PORT"] = $"{BasePort}";
         Variables["KVCTL_ENDPOINTS"] = string.Join(',', Enumerable.Range(1, 3).Select(UrlOf));
         Variables["KVCTL_TIMEOUT"] = "60s";
         Variables["LC_ALL"] = "C.UTF-8";
-        Variables["WINEPATH"] = $"{WindowsPath(PathOf("tools"))};{Environment.GetEnvironmentVariable("WINEPATH")}";
+        Variables["WINEPATH"] =
+            $"{WindowsPath(PathOf("tools"))};{WindowsPath(Kvctl!)};{Environment.GetEnvironmentVariable("WINEPATH")}";
     }
 
     /// <summary>The environment of all later commands.</summary>
@@ -24,31 +26,16 @@ internal sealed class WineShell : IAsyncDisposable
 
     public int BasePort { get; } = Ports.NextBase();
 
-    /// <summary>The server that the tool has brought, as a command.</summary>
-    public string[] Server =>
-        [
-            "dotnet",
-            WindowsPath(Directory.GetFiles(PathOf("tools"), "raftstore.dll", SearchOption.AllDirectories).Single()),
-        ];
+    /// <summary>The server that kvctl brings, as a command.</summary>
+    public static string[] Server => ["dotnet", WindowsPath($"{Kvctl}/raftstore-server/raftstore.dll")];
+
+    private static string? Kvctl => Environment.GetEnvironmentVariable("WINDOWS_KVCTL");
 
     /// <summary>Skips the test unless scripts/integration.sh has prepared Wine.</summary>
-    public static void RequireWine() =>
-        Assert.SkipWhen(Environment.GetEnvironmentVariable("WINEPATH") is null, "Run scripts/integration.sh Wine.");
-
-    public static async Task<WineShell> InstallAsync()
+    public static WineShell Create()
     {
-        RequireWine();
-        WineShell shell = new();
-        await shell.RunAsync(
-            "dotnet",
-            "tool",
-            "install",
-            "RaftStore.Kvctl",
-            "--prerelease",
-            "--tool-path=tools",
-            $"--source={WindowsPath(Packages.Workspace.Feed)}"
-        );
-        return shell;
+        Assert.SkipWhen(Kvctl is null, "Run scripts/integration.sh Wine.");
+        return new WineShell();
     }
 
     /// <summary>Wine shows the root of the file system as drive Z.</summary>

@@ -12,7 +12,7 @@ public sealed class WineTests
     [Fact]
     public async Task Readme_WithTheTool_Works()
     {
-        await using WineShell shell = await WineShell.InstallAsync();
+        await using WineShell shell = WineShell.Create();
         shell.Write("dotnet.cmd", "@echo A program in the current directory must not run.");
 
         string up = await shell.KvctlAsync("cluster", "up");
@@ -35,7 +35,7 @@ public sealed class WineTests
     [Fact]
     public async Task Cluster_KilledGrownAndReplaced_KeepsItsData()
     {
-        await using WineShell shell = await WineShell.InstallAsync();
+        await using WineShell shell = WineShell.Create();
         await shell.KvctlAsync("cluster", "up");
         await shell.KvctlAsync("put", "greeting", "hello");
 
@@ -56,7 +56,7 @@ public sealed class WineTests
     [Fact]
     public async Task Commands_ThatCannotWorkThere_SayWhy()
     {
-        await using WineShell shell = await WineShell.InstallAsync();
+        await using WineShell shell = WineShell.Create();
         await shell.KvctlAsync("cluster", "up");
 
         await AssertFailsAsync("Windows has no signal", "check", "--chaos", "pause");
@@ -82,7 +82,7 @@ public sealed class WineTests
     [Fact]
     public async Task LockAndEdit_WithBatchFiles_Work()
     {
-        await using WineShell shell = await WineShell.InstallAsync();
+        await using WineShell shell = WineShell.Create();
         await shell.KvctlAsync("cluster", "up");
 
         // A program is found through PATH and PATHEXT, but never in the current directory.
@@ -114,7 +114,7 @@ public sealed class WineTests
     [Fact]
     public async Task Snapshot_RestoredEncryptedAndRecovered_KeepsItsData()
     {
-        await using WineShell shell = await WineShell.InstallAsync();
+        await using WineShell shell = WineShell.Create();
         string secret = RandomNumberGenerator.GetHexString(40);
         await shell.KvctlAsync("cluster", "up");
         await shell.KvctlAsync("put", "saved", secret);
@@ -124,11 +124,21 @@ public sealed class WineTests
         shell.Write("data.key", RandomNumberGenerator.GetHexString(64));
         string peer = $"127.0.0.1:{shell.BasePort + 101}";
         string[] data = ["--data", "restored", "--data-key-file", "data.key"];
-        string[] node = [.. shell.Server, .. data, "--name", "n1", "--listen", shell.UrlOf(1), "--peer-listen", peer];
+        string[] node =
+        [
+            .. WineShell.Server,
+            .. data,
+            "--name",
+            "n1",
+            "--listen",
+            shell.UrlOf(1),
+            "--peer-listen",
+            peer,
+        ];
 
         await shell.KvctlAsync(["snapshot", "restore", "backup.snap", .. data, "--name", "n1", "--peer", peer]);
         await RunNodeAsync(() => shell.KvctlAsync("put", "later", secret));
-        await shell.RunAsync([.. shell.Server, "recover", .. data]);
+        await shell.RunAsync([.. WineShell.Server, "recover", .. data]);
         await RunNodeAsync(async () =>
         {
             Assert.Equal(secret, await shell.KvctlAsync("get", "saved"));
@@ -162,7 +172,7 @@ public sealed class WineTests
     [InlineData("Packages", "*.TestClusterTests")]
     public async Task QuickTier_OfTheCoreTheEmbeddedServerAndTheTestCluster_Passes(string project, string classes)
     {
-        await using WineShell shell = await WineShell.InstallAsync();
+        await using WineShell shell = WineShell.Create();
         string name = $"RaftStore.{project}.Tests";
         string assembly = Path.Combine(Repository.Root, "tests", name, "bin", "Release", "net11.0", $"{name}.dll");
 
