@@ -6,7 +6,7 @@ for (int i = 1; i <= 2; i++)
 {
     string name = $"web-{i}";
     builder
-        .AddProject<Projects.Sample_Web>(name)
+        .AddDotnetProject(name, "../Sample.Web")
         .WithHttpEndpoint(port: 5100 + i)
         .WithHttpHealthCheck("/health")
         .WithEnvironment("Instance", name)

@@ -38,14 +38,13 @@ public sealed class NativeAotTests
     /// <summary>These work in the native programs, although their authors do not promise it.</summary>
     private static readonly string[] KnownUnmarkedLibraries =
     [
+        "AWSSDK.Extensions.Numerics",
         "BCrypt-Net-Next",
         "DiffPlex",
         "DnsClient",
         "DotNetEnv",
         "Grpc.Core.Api",
         "K4os.Compression.LZ4",
-        "OpenTelemetry.Api",
-        "OpenTelemetry.Api.ProviderBuilderExtensions",
         "Superpower",
         "YamlDotNet",
         "protobuf-net.Core",

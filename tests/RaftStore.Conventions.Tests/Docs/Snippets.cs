@@ -31,12 +31,6 @@ internal static partial class Snippets
             public static RaftStore.Client.IRaftStoreClient store => null!;
             public static CancellationToken ct => default;
         }
-
-        namespace Projects
-        {
-            class Web : IProjectMetadata { public string ProjectPath => ""; }
-            class Sample_Web : Web;
-        }
         """;
 
     private static readonly MetadataReference[] References =
