@@ -122,8 +122,8 @@ Simulator     default  anyone  run_simulator
 Release       default  anyone  build_release
 Backups       default  anyone  need_s3 test_suite
 Install       default  root    need_release need_debian_image test_suite
-Processes     default  anyone  need_package_tools test_processes
-Native        default  anyone  need_native test_clusters
+Processes     default  anyone  need_package_tools need_script_copy test_processes
+Native        default  anyone  need_native need_script_copy test_clusters
 Extended      default  anyone  need_native need_extended_tools test_extended
 Dashboard     default  anyone  need_chromium test_suite
 Helm          default  root    need_etcd need_kubernetes need_helm need_pod_tools test_suite
@@ -385,10 +385,9 @@ need_next_version() {
 run_tests() { dotnet test --nologo --logger "trx;LogFileName=$suite.trx" --results-directory "$results" "$@"; }
 
 # The scripts keep their own copy of the programs, which is made first, so that no test waits for it.
-test_processes() {
-  scripts/kvctl --version
-  run_tests RaftStore.sln --no-build --filter 'Category=Processes&Category!=Extended'
-}
+need_script_copy() { scripts/kvctl --version; }
+
+test_processes() { run_tests RaftStore.sln --no-build --filter 'Category=Processes&Category!=Extended'; }
 
 test_extended() { run_tests RaftStore.sln --no-build --filter Category=Extended; }
 

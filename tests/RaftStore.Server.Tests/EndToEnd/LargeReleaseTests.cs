@@ -34,7 +34,12 @@ public sealed class LargeReleaseTests
         string[] keys = [.. Enumerable.Range(0, 16_384).Select(i => $"config/prod/api/Setting{i}")];
         using EtcdCaller etcd = new(follower.ClientUrl);
         using RaftStoreClient client = new(
-            new RaftStoreClientOptions { Endpoints = [follower.ClientUrl], Timeout = Eventually.Deadline }
+            new RaftStoreClientOptions
+            {
+                Endpoints = [follower.ClientUrl],
+                Timeout = Eventually.Deadline,
+                AttemptTimeout = Eventually.Deadline,
+            }
         );
         TxnRequest request = new()
         {
