@@ -74,6 +74,15 @@ internal sealed class RequestMemory : IDisposable
     /// <summary>The error to respond with if the body has stalled; otherwise null.</summary>
     public Problem? Stall { get; private set; }
 
+    /// <summary>What the request holds for a transaction's parts, which includes their responses.</summary>
+    public long PartsBytes { get; set; }
+
+    /// <summary>
+    /// The memory of a request's body. A second permit would have to leave room for the connection's other requests,
+    /// which the smallest node does not have.
+    /// </summary>
+    public static RequestMemory Of(HttpContext context) => context.Features.Get<RequestMemory>() ?? new(context);
+
     /// <summary>
     /// The memory to hold for a transaction's comparisons and operations. Even the smallest node must admit a full
     /// branch with as many comparisons, so those take at most what is left of the largest permit, and then run alone.
@@ -83,17 +92,11 @@ internal sealed class RequestMemory : IDisposable
     public static long BytesForParts(long objects, long roomBytes, int objectsPerPart = 1) =>
         objects <= AdmittedParts * objectsPerPart ? Math.Clamp(roomBytes, 0, objects * PartBytes) : objects * PartBytes;
 
-    /// <summary>
-    /// Adds the memory of a transaction's parts to that of its body. A second permit would have to leave room for the
-    /// connection's other requests, which the smallest node does not have.
-    /// </summary>
-    public static ValueTask<bool> HoldPartsAsync(HttpContext context, int parts)
+    /// <summary>Adds the memory of a transaction's parts to that of its body.</summary>
+    public ValueTask<bool> HoldPartsAsync(int parts)
     {
-        RequestMemory memory = context.Features.Get<RequestMemory>() ?? new(context);
-        long bodyBytes = memory._permit.Bytes;
-        return memory.HoldAsync(
-            bodyBytes + BytesForParts(Math.Min(parts, AdmittedParts), memory._connection.MaxPermitBytes - bodyBytes)
-        );
+        PartsBytes = BytesForParts(Math.Min(parts, AdmittedParts), _connection.MaxPermitBytes - _permit.Bytes);
+        return HoldAsync(_permit.Bytes + PartsBytes);
     }
 
     /// <summary>Raises the request's memory to the given size, if there is room now.</summary>

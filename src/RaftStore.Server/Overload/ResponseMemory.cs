@@ -75,6 +75,13 @@ internal static class ResponseMemory
     /// <returns>Null, or the error to respond with.</returns>
     public static Problem? HoldResponseOrRefuse(this HttpContext context, long bytes)
     {
+        // The largest transaction leaves the smallest node no room for a second permit, and is applied by now.
+        bytes -= context.Features.Get<RequestMemory>()?.PartsBytes ?? 0;
+        if (bytes <= 0)
+        {
+            return null;
+        }
+
         MemoryPermit permit = PermitOf(context);
         return permit.TryGrowTo(permit.Bytes + bytes, mayEvict: true) ? null : Refuse(context, permit.Bytes + bytes);
     }

@@ -61,6 +61,17 @@ public sealed class LargeReleaseTests
         TxnResult leased = await keys.Aggregate(client.Txn(), (all, key) => all.Put(key, "1", TimeSpan.FromHours(1)))
             .CommitAsync();
         Assert.True(leased.Succeeded);
+
+        // Whether the response finds memory after the write depends on the connection's buffers, so try it often.
+        for (int round = 0; round < 5; round++)
+        {
+            TxnResult again = await keys.Aggregate(client.Txn(), (all, key) =>
+                    all.IfExists(key).Put(key, new byte[100])
+                )
+                .CommitAsync();
+            Assert.Equal(keys.Length, again.Operations.Count);
+        }
+
         request.Success.Add(new RequestOp { RequestRange = new RangeRequest { Key = Bytes("a") } });
 
         Assert.Equal(

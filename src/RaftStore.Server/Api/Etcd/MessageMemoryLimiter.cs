@@ -139,7 +139,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
             throw EtcdErrors.Of(TooManyParts);
         }
 
-        body.Hold(message.Length + partBytes);
+        body.Hold(message.Length + partBytes, partBytes);
     }
 
     /// <summary>
@@ -154,12 +154,19 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
             budget.Transfers.MaxPermitBytes - json.Length,
             objectsPerPart: 2
         );
-        if (bytes <= FreeBytes || ApiRequest.Of(context).IsPublic || new RequestMemory(context).TryHold(bytes))
+        if (bytes <= FreeBytes || ApiRequest.Of(context).IsPublic)
         {
             return null;
         }
 
-        return bytes > budget.Transfers.MaxPermitBytes ? TooManyParts : RequestMemory.NoMemory;
+        RequestMemory memory = RequestMemory.Of(context);
+        memory.PartsBytes = bytes;
+        if (memory.TryHold(json.Length + bytes))
+        {
+            return null;
+        }
+
+        return json.Length + bytes > budget.Transfers.MaxPermitBytes ? TooManyParts : RequestMemory.NoMemory;
     }
 
     /// <summary>Holds the memory for a response until the request ends.</summary>
@@ -346,7 +353,8 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
         /// <exception cref="RpcException">
         /// That does not fit into the memory budget now, or is too much for an unauthenticated caller.
         /// </exception>
-        public void Hold(long bytes)
+        /// <param name="partsBytes">See <see cref="RequestMemory.PartsBytes"/>.</param>
+        public void Hold(long bytes, long partsBytes = 0)
         {
             if (bytes > MaxPublicBytes && publicDeadline is not null)
             {
@@ -356,6 +364,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
             if (bytes > FreeBytes && publicDeadline is null)
             {
                 _memory ??= new(context);
+                _memory.PartsBytes = partsBytes;
                 if (!_memory.TryHold(bytes))
                 {
                     throw EtcdErrors.TooManyRequests(RequestMemory.NoMemory);

@@ -59,7 +59,7 @@ internal sealed class TransactionEndpoint(KvService store, CommonHeaders common)
             return refusedBefore;
         }
 
-        if (transaction.Parts > FreeParts && !await RequestMemory.HoldPartsAsync(context, transaction.Parts))
+        if (transaction.Parts > FreeParts && !await RequestMemory.Of(context).HoldPartsAsync(transaction.Parts))
         {
             return RequestMemory.NoMemory;
         }
