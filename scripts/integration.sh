@@ -136,7 +136,7 @@ Issuers       default  anyone  need_etcd need_kubernetes need_vault need_oidc_pr
 Upgrade       default  anyone  need_next_version test_suite
 Monitoring    default  anyone  need_prometheus test_suite
 Failover      default  anyone  need_etcd test_suite
-Packages      default  anyone  need_nuget_packages test_suite
+Packages      default  anyone  need_nuget_packages need_dnx test_suite
 Site          default  anyone  build_site
 Wine          default  root    need_wine need_windows_kvctl test_suite
 Mutants       default  anyone  run_mutants
@@ -345,6 +345,9 @@ use_packaged_programs() {
 }
 
 need_release() { [[ -f dist/SHA256SUMS ]] || die 1 "There is no release in dist/. The suite Release builds one."; }
+
+# Aspire's build fetches its command line with dnx, which lies beside the real dotnet.
+need_dnx() { PATH=$PATH:$(dirname "$(realpath "$(command -v dotnet)")"); }
 
 need_nuget_packages() {
   rm -rf "$BUILD_DIR/packages"
