@@ -23,11 +23,28 @@ public sealed class GetCommandTests
             );
         });
 
-        Shell.Ran ran = await Shell.RunAsync(server, "get", "k", "--min-revision", "99999", "--timeout", "1s");
+        Shell.Ran ran = null!;
+        TimeSpan timeout = default;
+        await ShortRuns.RepeatAsync(async time =>
+        {
+            timeout = time * 10;
+            ran = await Shell.RunAsync(
+                server,
+                "get",
+                "k",
+                "--min-revision",
+                "99999",
+                "--timeout",
+                ShortRuns.Text(timeout)
+            );
+
+            // On a busy machine, the node's status may not arrive in that time either.
+            return !ran.Error.Contains("did not respond in time");
+        });
         never.Set();
 
         Assert.Equal(
-            (4, "kvctl: get: the store did not reach revision 99999 within 1s: it is at 12"),
+            (4, $"kvctl: get: the store did not reach revision 99999 within {timeout.TotalSeconds}s: it is at 12"),
             (ran.Code, ran.Error.TrimEnd())
         );
     }
