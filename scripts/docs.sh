@@ -46,7 +46,7 @@ cp "$REPO/docs/site/docfx.json" "$work"
 say "Building the packages for the .NET reference. The first time takes a few minutes …"
 dotnet_build "$REPO/tests/RaftStore.Conventions.Tests" -clp:NoSummary -p:GenerateDocumentationFile=true
 ln -s "$REPO/tests/RaftStore.Conventions.Tests/bin/Release/net11.0" "$work/assemblies"
-ln -s "$(dotnet --list-runtimes | sed -nE 's/^Microsoft.AspNetCore.App (10\.[^ ]*) \[(.*)\]$/\2\/\1/p' | tail -1)" "$work/framework"
+ln -s "$(dotnet --list-runtimes | sed -nE 's/^Microsoft.AspNetCore.App (11\.[^ ]*) \[(.*)\]$/\2\/\1/p' | tail -1)" "$work/framework"
 
 say "Building the site …"
 "$docfx" "$work/docfx.json" --warningsAsErrors --logLevel warning || die 1 "docfx found the problems above. Its paths start with .build/docs/source."
