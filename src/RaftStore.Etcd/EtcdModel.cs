@@ -96,13 +96,6 @@ internal static class EtcdMarshaller<T>
     /// <summary>The gRPC marshaller for this message type.</summary>
     public static readonly Marshaller<T> Instance = new(Write, context => Decode(context.PayloadAsReadOnlySequence()));
 
-    /// <summary>
-    /// The buffer for a watch response without its events. A change may go to thousands of streams, and each would
-    /// otherwise allocate one.
-    /// </summary>
-    [ThreadStatic]
-    private static ArrayBufferWriter<byte>? _watchHead;
-
     /// <summary>Encodes a message.</summary>
     /// <param name="scratch">A buffer that this method may overwrite.</param>
     public static byte[] Encode(T message, ArrayBufferWriter<byte> scratch)
@@ -131,89 +124,7 @@ internal static class EtcdMarshaller<T>
 
     private static void Write(T message, Grpc.Core.SerializationContext context)
     {
-        if (message is WatchResponse { Events: null, EncodedEvents: var events })
-        {
-            WriteWatchResponse(message, events, context);
-        }
-        else if (message is SnapshotResponse { Blob.IsEmpty: false } piece)
-        {
-            WriteSnapshotPiece(piece, context);
-        }
-        else
-        {
-            EtcdModel.Instance.Serialize(context.GetBufferWriter(), message);
-        }
-
+        Write(message, context.GetBufferWriter());
         context.Complete();
-    }
-
-    /// <summary>Writes a watch response, followed by its <see cref="WatchResponse.EncodedEvents"/>.</summary>
-    private static void WriteWatchResponse(T message, List<byte[]>? events, Grpc.Core.SerializationContext context)
-    {
-        // Set the payload length first, so that gRPC can write to the connection without an intermediate buffer.
-        ArrayBufferWriter<byte> head = _watchHead ??= new();
-        head.ResetWrittenCount();
-        EtcdModel.Instance.Serialize(head, message);
-        int eventBytes = events?.Sum(encoded => encoded.Length) ?? 0;
-        context.SetPayloadLength(head.WrittenCount + eventBytes);
-        IBufferWriter<byte> target = context.GetBufferWriter();
-        target.Write(head.WrittenSpan);
-        if (events is not null)
-        {
-            WriteEvents(target, events, eventBytes);
-        }
-    }
-
-    /// <summary>
-    /// Writes a piece of a snapshot. The tag of the blob's field and its length as a varint are written by hand, so
-    /// that the blob can follow without a copy.
-    /// </summary>
-    private static void WriteSnapshotPiece(SnapshotResponse piece, Grpc.Core.SerializationContext context)
-    {
-        const int BlobField = 3;
-        const int LengthDelimited = 2;
-        ArrayBufferWriter<byte> head = new();
-        EtcdModel.Instance.Serialize(head, piece with { Blob = default });
-        head.Write([(byte)((BlobField << 3) | LengthDelimited)]);
-        for (int rest = piece.Blob.Length; rest > 0; rest >>= 7)
-        {
-            head.Write([(byte)((rest & 0x7F) | (rest > 0x7F ? 0x80 : 0))]);
-        }
-
-        context.SetPayloadLength(head.WrittenCount + piece.Blob.Length);
-        IBufferWriter<byte> target = context.GetBufferWriter();
-        target.Write(head.WrittenSpan);
-        target.Write(piece.Blob.Span);
-    }
-
-    /// <summary>
-    /// Copies the events to the target. It asks for long spans, because Kestrel's writer takes a lock for each call,
-    /// and hands out only 4 KiB by default.
-    /// </summary>
-    private static void WriteEvents(IBufferWriter<byte> target, List<byte[]> events, int leftBytes)
-    {
-        const int MaxSpanBytes = 32 << 10;
-        Span<byte> span = default;
-        int filled = 0;
-        foreach (byte[] encoded in events)
-        {
-            for (ReadOnlySpan<byte> rest = encoded; !rest.IsEmpty; )
-            {
-                if (filled == span.Length)
-                {
-                    target.Advance(filled);
-                    span = target.GetSpan(Math.Min(leftBytes, MaxSpanBytes));
-                    filled = 0;
-                }
-
-                int length = Math.Min(rest.Length, span.Length - filled);
-                rest[..length].CopyTo(span[filled..]);
-                rest = rest[length..];
-                filled += length;
-                leftBytes -= length;
-            }
-        }
-
-        target.Advance(filled);
     }
 }

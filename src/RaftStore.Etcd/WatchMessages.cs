@@ -119,8 +119,8 @@ public sealed record WatchResponse
     public List<Event>? Events { get; init; }
 
     /// <summary>
-    /// Pre-encoded events, which the server uses instead of <see cref="Events"/>. Each event is encoded as a separate
-    /// response. The encoded events can simply be concatenated, because protobuf merges consecutive messages into one.
+    /// Pre-encoded events, which the server uses instead of <see cref="Events"/>: JSON objects for the gateway, and for
+    /// gRPC a response for each. Those can simply be concatenated, because protobuf merges consecutive messages.
     /// </summary>
     internal List<byte[]>? EncodedEvents { get; init; }
 }

@@ -21,6 +21,9 @@ public sealed record WatchedChange(StoredItem Item, StoredItem? Previous)
     /// <summary>The cached encoding for etcd's API; null until a watch has encoded the change.</summary>
     public byte[]? Encoded { get; set; }
 
+    /// <summary>The same for its JSON gateway.</summary>
+    public byte[]? EncodedAsJson { get; set; }
+
     /// <summary>The total length of the change's keys and values, in bytes.</summary>
     public long Bytes =>
         (long)Item.Key.Length

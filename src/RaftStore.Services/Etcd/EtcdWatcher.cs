@@ -129,10 +129,8 @@ internal sealed class EtcdWatcher : IWatchListener
     /// revision is split only if the client allows fragments.
     /// </summary>
     /// <param name="waitingWatches">How many watches of the stream have something to send, including this one.</param>
-    /// <param name="isEncoded">
-    /// True for gRPC, where each event is encoded once and shared by all watches; false for JSON.
-    /// </param>
-    public void AddEvents(WatchBatch batch, int waitingWatches, bool isEncoded)
+    /// <param name="isGrpc">False for JSON. Either way, each event is encoded once, and shared by all watches.</param>
+    public void AddEvents(WatchBatch batch, int waitingWatches, bool isGrpc)
     {
         List<WatchedRevision> messages = Unsent!;
         List<WatchedChange> events = new(messages.Count);
@@ -173,7 +171,7 @@ internal sealed class EtcdWatcher : IWatchListener
 
         void EndResponse(bool isFragment)
         {
-            batch.Add(ToResponse(events, isEncoded, isFragment), bytes);
+            batch.Add(ToResponse(events, isGrpc, isFragment), bytes);
             events.Clear();
             bytes = 0;
         }
@@ -193,6 +191,19 @@ internal sealed class EtcdWatcher : IWatchListener
             ScratchFor(change)
         );
 
+    private static byte[] EncodeAsJson(WatchedChange change)
+    {
+        if (change.EncodedAsJson is null)
+        {
+            ArrayBufferWriter<byte> json = ScratchFor(change);
+            json.ResetWrittenCount();
+            EtcdJson.Write(json, ToEvent(change));
+            change.EncodedAsJson = json.WrittenSpan.ToArray();
+        }
+
+        return change.EncodedAsJson;
+    }
+
     private static ArrayBufferWriter<byte> ScratchFor(WatchedChange change)
     {
         if (change.Bytes > MaxScratchBytes)
@@ -203,14 +214,13 @@ internal sealed class EtcdWatcher : IWatchListener
         return _scratch ??= new ArrayBufferWriter<byte>();
     }
 
-    private WatchResponse ToResponse(List<WatchedChange> changes, bool isEncoded, bool isFragment) =>
+    private WatchResponse ToResponse(List<WatchedChange> changes, bool isGrpc, bool isFragment) =>
         new()
         {
             Header = Stream.Owner.Host.HeaderAt(Math.Max(_createdRevision, changes[^1].Item.ModRevision)),
             WatchId = Id,
             Fragment = isFragment,
-            EncodedEvents = isEncoded ? changes.ConvertAll(Encode) : null,
-            Events = isEncoded ? null : changes.ConvertAll(ToEvent),
+            EncodedEvents = isGrpc ? changes.ConvertAll(Encode) : changes.ConvertAll(EncodeAsJson),
         };
 
     /// <summary>Converts a change. Version 0 marks a deletion.</summary>

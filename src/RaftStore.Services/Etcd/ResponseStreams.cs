@@ -10,7 +10,7 @@ internal static class ResponseStreams
     /// disconnected.
     /// </summary>
     /// <remarks>
-    /// If a write is cancelled, gRPC resets its stream with CANCEL, which etcd's clients take as final. A stream that
+    /// A cancelled write resets its stream with CANCEL, which etcd's clients take as final. A stream that
     /// ends between two messages can still report <c>Unavailable</c>.
     /// </remarks>
     public static Task WriteWholeAsync<T>(this IServerStreamWriter<T> stream, T message, CancellationToken ending)

@@ -568,7 +568,7 @@ internal sealed class WatchSession : IAsyncDisposable
     {
         if (watch.Unsent is [_, ..])
         {
-            watch.AddEvents(batch, waitingWatches, isEncoded: _call.IsGrpc);
+            watch.AddEvents(batch, waitingWatches, _call.IsGrpc);
             return;
         }
 

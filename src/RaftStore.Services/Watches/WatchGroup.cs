@@ -35,6 +35,13 @@ internal sealed class WatchGroup(WatchQuery query, ClientId client, long after, 
     /// </summary>
     private long _after = after;
 
+    /// <summary>
+    /// While <see cref="_caughtUp"/> waits for a <see cref="FanOut"/>: the revision up to which those watches have read
+    /// everything. Otherwise null.
+    /// </summary>
+    private long? _dueAfter;
+    private bool _isInFanOut;
+
     /// <summary>The key range and filters that the group's watches share.</summary>
     public WatchQuery Query => query;
 
@@ -72,10 +79,51 @@ internal sealed class WatchGroup(WatchQuery query, ClientId client, long after, 
     {
         lock (_caughtUp)
         {
-            (_unread ??= []).Add(message);
-            _unreadBytes += message.MemoryBytes;
-            backlog.Add(message);
+            Add(message);
             Wake(quietUpTo: message.Revision - 1);
+        }
+    }
+
+    /// <summary>Adds a message, and leaves it to a <see cref="FanOut"/> to wake the watches.</summary>
+    /// <returns>True if the caller must start one.</returns>
+    public bool PublishToMany(WatchedRevision message)
+    {
+        lock (_caughtUp)
+        {
+            Add(message);
+            _dueAfter ??= message.Revision - 1;
+            bool wasInFanOut = _isInFanOut;
+            _isInFanOut = true;
+            return !wasInFanOut;
+        }
+    }
+
+    /// <summary>Hands over the watches that wait for a fan-out. The caller must wake their listeners.</summary>
+    public void BeginRound(List<WatchStream> into)
+    {
+        lock (_caughtUp)
+        {
+            if (_dueAfter is { } quietUpTo)
+            {
+                foreach (WatchStream watch in _caughtUp)
+                {
+                    watch.NoteQuiet(quietUpTo);
+                    into.Add(watch);
+                }
+
+                _caughtUp.Clear();
+                _dueAfter = null;
+            }
+        }
+    }
+
+    /// <returns>False if the group needs another round, because a message has come since the last one began.</returns>
+    public bool TryEndFanOut()
+    {
+        lock (_caughtUp)
+        {
+            _isInFanOut = _dueAfter is not null;
+            return !_isInFanOut;
         }
     }
 
@@ -94,6 +142,12 @@ internal sealed class WatchGroup(WatchQuery query, ClientId client, long after, 
             {
                 upTo = _unread[i].Revision;
                 bytes -= _unread[i].MemoryBytes;
+            }
+
+            // A watch that waits for a fan-out must know how far it may skip, before it reads history.
+            if (upTo > 0 && _dueAfter is { } quietUpTo)
+            {
+                Wake(quietUpTo);
             }
 
             Discard(upTo);
@@ -209,19 +263,28 @@ internal sealed class WatchGroup(WatchQuery query, ClientId client, long after, 
         return all[first..];
     }
 
+    private void Add(WatchedRevision message)
+    {
+        (_unread ??= []).Add(message);
+        _unreadBytes += message.MemoryBytes;
+        backlog.Add(message);
+    }
+
     private void Wake(long quietUpTo)
     {
         foreach (WatchStream watch in _caughtUp)
         {
-            watch.Wake(quietUpTo);
+            watch.NoteQuiet(_dueAfter ?? quietUpTo);
+            watch.Listener?.Wake();
         }
 
         _caughtUp.Clear();
+        _dueAfter = null;
     }
 
     private void ForgetIfRead()
     {
-        if (_caughtUp.Count == Members)
+        if (_caughtUp.Count == Members && (_dueAfter is null || Members == 0))
         {
             Discard(upTo: long.MaxValue);
         }

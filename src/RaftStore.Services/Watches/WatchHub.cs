@@ -51,16 +51,6 @@ internal sealed class WatchHub(LocalNode host, long maxStalenessMs)
     public const int RetryMs = 100;
 
     /// <summary>
-    /// To batch changes, the hub pauses after notifying watches. The pause is one millisecond for every
-    /// <c>WatchesPerMs</c> watches that were notified. Notifying a watch takes about 20 µs, however many changes it
-    /// receives. The pause of 200 µs per watch keeps the cost of notifications to about 10% of one core at most.
-    /// </summary>
-    private const int WatchesPerMs = 5;
-
-    /// <summary>The longest time for which the hub batches changes, in milliseconds.</summary>
-    private const int MaxGatherMs = 250;
-
-    /// <summary>
     /// With up to this many watches, a single new revision is dispatched directly on the event loop's thread.
     /// Dispatching on the event loop's thread saves two thread switches.
     /// </summary>
@@ -92,8 +82,8 @@ internal sealed class WatchHub(LocalNode host, long maxStalenessMs)
     /// <summary>Each group's message for the current revision; null if the message was too large.</summary>
     private readonly Dictionary<WatchGroup, WatchedRevision?> _openMessages = [];
 
-    /// <summary>The groups that the last dispatch has woken.</summary>
-    private readonly HashSet<WatchGroup> _notified = [];
+    /// <summary>The groups for which the current revision must start a <see cref="FanOut"/>.</summary>
+    private readonly List<WatchGroup> _crowded = [];
 
     /// <summary>The listeners of <see cref="WakeAfterDispatch"/>.</summary>
     private readonly HashSet<IWatchListener> _afterDispatch = [];
@@ -236,14 +226,7 @@ internal sealed class WatchHub(LocalNode host, long maxStalenessMs)
     {
         // Leave the caller's thread, which holds the lock.
         await Task.Yield();
-        while (await FollowOnceAsync(host.StartedReplica))
-        {
-            int watches = _notified.Sum(group => group.Members);
-            if (watches >= WatchesPerMs)
-            {
-                await host.DelayAsync(Math.Min(watches / WatchesPerMs, MaxGatherMs));
-            }
-        }
+        while (await FollowOnceAsync(host.StartedReplica)) { }
     }
 
     /// <summary>
@@ -261,7 +244,7 @@ internal sealed class WatchHub(LocalNode host, long maxStalenessMs)
             _deferred.Clear();
             _copied.Clear();
             _openMessages.Clear();
-            _notified.Clear();
+            _crowded.Clear();
             _afterDispatch.Clear();
             foreach (WatchGroup group in groups)
             {
@@ -298,7 +281,6 @@ internal sealed class WatchHub(LocalNode host, long maxStalenessMs)
 
         lock (_gate)
         {
-            _notified.Clear();
             bool keepsFollowing = !_index.IsEmpty && reason != RefusalReason.ShuttingDown;
             using KvReader? reader = keepsFollowing ? replica.OpenReader(ReaderKind.Node, _unseen) : null;
             if (reader is not null && replica.Status.Divergence is null)
@@ -476,7 +458,6 @@ internal sealed class WatchHub(LocalNode host, long maxStalenessMs)
             _index.Remove(group);
             _openMessages.Remove(group);
             _deferred.Add(group);
-            _notified.Add(group);
             group.Restart(_lastRevision, quietUpTo: _openRevision - 1);
         }
 
@@ -516,6 +497,7 @@ internal sealed class WatchHub(LocalNode host, long maxStalenessMs)
     private void Publish()
     {
         long beforeBytes = _backlog.Bytes;
+        bool isForMany = _openMessages.Keys.Sum(group => group.Members) > FanOut.WatchesPerTurn;
         foreach ((WatchGroup group, WatchedRevision? message) in _openMessages)
         {
             if (message is null)
@@ -525,11 +507,22 @@ internal sealed class WatchHub(LocalNode host, long maxStalenessMs)
             }
 
             host.Supervisor.Failpoint?.Invoke(Job.WatchDispatch);
-            group.Publish(message);
-            _notified.Add(group);
+            if (!isForMany)
+            {
+                group.Publish(message);
+            }
+            else if (group.PublishToMany(message))
+            {
+                _crowded.Add(group);
+            }
         }
 
         _openMessages.Clear();
+        if (_crowded.Count > 0)
+        {
+            new FanOut(host, [.. _crowded]).Start();
+            _crowded.Clear();
+        }
 
         // Forget the largest revision if the backlog was within its limit before this one.
         _largestBytes = Math.Max(beforeBytes > _maxBacklogBytes ? _largestBytes : 0, _backlog.Bytes - beforeBytes);

@@ -193,13 +193,9 @@ internal sealed class WatchStream : IDisposable
         ReleasePermit();
     }
 
-    /// <summary>Called by the watch's group when there is something to read.</summary>
-    /// <param name="quietUpTo">The watch can advance to this revision without missing a change.</param>
-    public void Wake(long quietUpTo)
-    {
-        Volatile.Write(ref _quietUpTo, quietUpTo);
-        Listener?.Wake();
-    }
+    /// <summary>Called by the watch's group before a wake.</summary>
+    /// <param name="upTo">The watch can advance to this revision without missing a change.</param>
+    public void NoteQuiet(long upTo) => Volatile.Write(ref _quietUpTo, upTo);
 
     /// <summary>
     /// True if the caller has handled every change up to this revision; see <see cref="ReleaseMessages"/>. Thread-safe.
