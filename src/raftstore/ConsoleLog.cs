@@ -62,9 +62,6 @@ internal static partial class ConsoleLog
             logging.AddFilter("Microsoft.AspNetCore.Server.Kestrel", LogLevel.Critical);
             logging.AddFilter("Microsoft.AspNetCore.Server.Kestrel.Http2", LogLevel.None);
 
-            // Keep the gRPC library from logging each refused call.
-            logging.AddFilter("Grpc", LogLevel.Critical);
-
             // If any logging is enabled for the hosting diagnostics, ASP.NET Core creates an Activity and a scope for
             // every request. The API logs failed requests itself.
             logging.AddFilter("Microsoft.AspNetCore.Hosting.Diagnostics", LogLevel.None);

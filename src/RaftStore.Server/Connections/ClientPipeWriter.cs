@@ -35,6 +35,9 @@ internal sealed class ClientPipeWriter(IDuplexPipe transport, ConnectionMemory m
     /// <summary>The total number of bytes sent on the connection.</summary>
     public long SentBytes { get; private set; }
 
+    /// <summary>True while more is about to be written, so that flushes are combined.</summary>
+    public bool IsCorked { get; set; }
+
     /// <summary>Inserts a <see cref="ClientPipeWriter"/> between a new connection and Kestrel.</summary>
     public static void Attach(ConnectionContext connection, ConnectionMemory memory, ActiveClientCounter recent)
     {
@@ -55,7 +58,7 @@ internal sealed class ClientPipeWriter(IDuplexPipe transport, ConnectionMemory m
         long unsent = UnflushedBytes;
 
         // Skip the flush while more announced bytes are on their way, unless the batch is full.
-        if (SentBytes + unsent < _expectedBytes && unsent < BatchBytes)
+        if ((IsCorked || SentBytes + unsent < _expectedBytes) && unsent < BatchBytes)
         {
             return default;
         }

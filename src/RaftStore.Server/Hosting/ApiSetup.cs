@@ -45,6 +45,7 @@ internal static class ApiSetup
     public static void AddStoreApi(this IServiceCollection services)
     {
         services
+            .AddRoutingCore()
             .AddSingleton<RequestScope>()
             .AddSingleton<RequestValidator>()
             .AddSingleton<NodeStateGuard>()
@@ -58,7 +59,7 @@ internal static class ApiSetup
     /// <summary>Adds the middleware, and maps the endpoints.</summary>
     public static void UseApi(this WebApplication app)
     {
-        app.UseMiddleware<UnaryGrpcMiddleware>();
+        app.UseMiddleware<GrpcMiddleware>();
         app.UseRouting();
         app.UseApiMiddleware();
 

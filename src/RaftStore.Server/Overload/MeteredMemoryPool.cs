@@ -82,7 +82,7 @@ internal sealed class MeteredMemoryPool(MemoryPool<byte> blocks, ConnectionMemor
         }
         catch (InvalidOperationException)
         {
-            // At a stream's deadline, the gRPC library completes the response itself, and resets the stream.
+            // The response is complete already.
             return null;
         }
     }

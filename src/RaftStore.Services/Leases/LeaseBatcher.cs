@@ -11,6 +11,12 @@ namespace RaftStore.Services.Leases;
 /// </param>
 internal sealed class LeaseBatcher<T>(Supervisor supervisor, Func<long[], Task<T[]>> sendAsync)
 {
+    /// <summary>
+    /// So many callers continue on the thread that has their results, which may be the event loop. That takes no longer
+    /// than waking another thread.
+    /// </summary>
+    private const int MaxInline = 4;
+
     private readonly Lock _gate = new();
     private readonly Dictionary<int, Queue<Request>> _waiting = [];
 
@@ -54,9 +60,17 @@ internal sealed class LeaseBatcher<T>(Supervisor supervisor, Func<long[], Task<T
             try
             {
                 T[] results = await sendAsync([.. batch.Select(request => request.Id)]);
-                for (int i = 0; i < batch.Count; i++)
+                if (batch.Count <= MaxInline)
                 {
-                    batch[i].SetResult(results[i]);
+                    Complete(batch, results);
+                }
+                else
+                {
+                    supervisor.Start(
+                        Job.LeaseBatches,
+                        () => CompleteLaterAsync(batch, results),
+                        failure => batch.ForEach(request => request.TrySetException(failure))
+                    );
                 }
             }
             catch (Exception exception)
@@ -64,6 +78,20 @@ internal sealed class LeaseBatcher<T>(Supervisor supervisor, Func<long[], Task<T
                 batch.ForEach(request => request.TrySetException(exception));
                 supervisor.Report(Job.LeaseBatches, exception);
             }
+        }
+    }
+
+    private static async Task CompleteLaterAsync(List<Request> batch, T[] results)
+    {
+        await Task.Yield();
+        Complete(batch, results);
+    }
+
+    private static void Complete(List<Request> batch, T[] results)
+    {
+        for (int i = 0; i < batch.Count; i++)
+        {
+            batch[i].SetResult(results[i]);
         }
     }
 
@@ -101,7 +129,7 @@ internal sealed class LeaseBatcher<T>(Supervisor supervisor, Func<long[], Task<T
         return batch;
     }
 
-    private sealed class Request(long id) : TaskCompletionSource<T>(TaskCreationOptions.RunContinuationsAsynchronously)
+    private sealed class Request(long id) : TaskCompletionSource<T>
     {
         public long Id => id;
     }

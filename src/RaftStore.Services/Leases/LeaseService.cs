@@ -56,7 +56,10 @@ internal sealed class LeaseService
 
     private KvView? View => _host.StartedReplica.View;
 
-    /// <summary>Restarts a lease's time to live. It takes at most one try in memory and one through the log.</summary>
+    /// <summary>
+    /// Restarts a lease's time to live. It takes at most one try in memory and one through the log. The caller may
+    /// continue on the event loop.
+    /// </summary>
     public async ValueTask<ChangeOutcome> RenewAsync(ServiceCallContext call, long id)
     {
         call.Audit?.Lease = id;
@@ -181,6 +184,9 @@ internal sealed class LeaseService
         return new KvResult(KvStatus.Done, view.Revision) { Lease = new LeaseGrant(id, lease.TtlMs) };
     }
 
+    private ValueTask<RefusalReason> ConfirmReadAsync(long deadlineMs) =>
+        _host.StartedReplica.ConfirmReadAsync(deadlineMs, ContinuationThread.EventLoop);
+
     private bool CanRenewInMemory(long id) =>
         !_isTooSlow && View?.Table<LeasesView>().Find(id) is { IsRenewedInMemory: true, IsRenewable: true };
 
@@ -191,7 +197,7 @@ internal sealed class LeaseService
         // them to this node.
         long deadlineMs = _host.Clock.NowMs + LeaseReport.ResponseTimeMs;
         Task<LeaseReport?> renewing = _host.StartedReplica.AskAboutLeasesAsync(ids, renews: true, deadlineMs).AsTask();
-        bool isConfirmed = await _host.StartedReplica.ConfirmReadAsync(deadlineMs) == RefusalReason.None;
+        bool isConfirmed = await ConfirmReadAsync(deadlineMs) == RefusalReason.None;
         LeaseReport? report = await renewing;
         KvView? view = View;
         bool isLate = _host.Clock.NowMs >= deadlineMs;
@@ -264,7 +270,7 @@ internal sealed class LeaseService
 
     private async Task<Problem?[]> CatchUpAsync(long[] ids)
     {
-        RefusalReason reason = await _host.StartedReplica.ConfirmReadAsync(_host.Clock.NowMs + QueryTimeoutMs);
+        RefusalReason reason = await ConfirmReadAsync(_host.Clock.NowMs + QueryTimeoutMs);
 
         // The first wait is short, so that a slow node can forward the renewal instead. Without a leader that would not
         // help, so wait for the election.

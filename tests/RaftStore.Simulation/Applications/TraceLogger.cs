@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Logging;
-using Microsoft.Extensions.Logging.Abstractions;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Tracing;
 
@@ -8,9 +7,7 @@ namespace RaftStore.Simulation.Applications;
 /// <summary>Writes a program's log to the trace. An error in the log fails the run.</summary>
 internal sealed class TraceLogger(SimulatedWorld world, string program) : ILoggerFactory, ILogger
 {
-    // The gRPC library logs every message, and every failed call as an error. The server reports the unexpected ones
-    // itself.
-    public ILogger CreateLogger(string categoryName) => categoryName.StartsWith("Grpc.") ? NullLogger.Instance : this;
+    public ILogger CreateLogger(string categoryName) => this;
 
     public void AddProvider(ILoggerProvider provider) => throw new NotSupportedException();
 

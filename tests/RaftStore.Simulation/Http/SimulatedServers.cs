@@ -124,7 +124,7 @@ internal sealed class SimulatedServers(SimulatedWorld world)
         MapCluster(routes, host, services.GetRequiredService<CommonHeaders>());
 
         IApplicationBuilder app = routes.CreateApplicationBuilder();
-        app.UseMiddleware<UnaryGrpcMiddleware>();
+        app.UseMiddleware<GrpcMiddleware>();
         app.UseApiMiddleware();
         app.Run(context =>
         {

@@ -1,36 +1,22 @@
 using System.Buffers.Binary;
 using System.IO.Compression;
 using Grpc.Core;
-using Grpc.Net.Compression;
 
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>
-/// The gzip provider for gRPC requests. It limits the decompressed size of a message, and charges that size to the
+/// Decompresses gRPC requests. It limits the decompressed size of a message, and charges that size to the
 /// memory budget.
 /// </summary>
-internal sealed class BoundedGzip(KvService store, MessageMemoryLimiter memory) : ICompressionProvider
+internal sealed class BoundedGzip(KvService store)
 {
+    public const string EncodingName = "gzip";
+
     /// <summary>etcd allows a gRPC message to exceed the request size limit by this many bytes.</summary>
     private const int OverheadBytes = 512 << 10;
 
     /// <summary>etcd's request size limit, in bytes.</summary>
     private const int RequestBytes = 1536 << 10;
-
-    /// <inheritdoc/>
-    public string EncodingName => "gzip";
-
-    /// <inheritdoc/>
-    public Stream CreateCompressionStream(Stream stream, CompressionLevel? compressionLevel) =>
-        new GZipStream(stream, CompressionLevel.Fastest, leaveOpen: true);
-
-    /// <inheritdoc/>
-    public Stream CreateDecompressionStream(Stream stream)
-    {
-        MemoryStream compressed = new();
-        stream.CopyTo(compressed);
-        return new MemoryStream(Decompress(compressed.ToArray(), memory.CurrentBody));
-    }
 
     /// <summary>Decompresses a message of the given request.</summary>
     /// <exception cref="RpcException">

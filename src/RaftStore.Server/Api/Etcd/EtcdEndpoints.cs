@@ -1,5 +1,3 @@
-using Grpc.AspNetCore.Server;
-using Grpc.AspNetCore.Server.Model;
 using RaftStore.Etcd;
 using RaftStore.Kv;
 using RaftStore.Server.Requests;
@@ -29,17 +27,9 @@ internal sealed class EtcdEndpoints(
     /// </summary>
     public const int MaxMessageBytes = HardLimits.MaxValueBytes + (2 * HardLimits.MaxKeyBytes);
 
-    /// <summary>Registers gRPC and the classes that implement etcd's services.</summary>
+    /// <summary>Registers the classes that implement etcd's services.</summary>
     public static void AddServices(IServiceCollection services)
     {
-        services.AddGrpc(grpc =>
-        {
-            grpc.MaxReceiveMessageSize = MaxMessageBytes;
-            grpc.IgnoreUnknownServices = true;
-        });
-        services
-            .AddOptions<GrpcServiceOptions>()
-            .PostConfigure<BoundedGzip>((grpc, gzip) => grpc.CompressionProviders = [gzip]);
         services
             .AddSingleton<IErrorFormat, EtcdErrorFormat>()
             .AddSingleton<EtcdInterceptor>()
@@ -47,10 +37,7 @@ internal sealed class EtcdEndpoints(
             .AddSingleton<EtcdMethodMapper>()
             .AddSingleton<MessageMemoryLimiter>()
             .AddSingleton<BoundedGzip>()
-            .AddSingleton<UnaryGrpcHandler>()
-            .AddSingleton<IServiceMethodProvider<EtcdMethodMapper>>(provider =>
-                provider.GetRequiredService<EtcdMethodMapper>()
-            );
+            .AddSingleton<GrpcHandler>();
         services
             .AddSingleton<EtcdKvService>()
             .AddSingleton<EtcdTxnService>()

@@ -205,10 +205,6 @@ internal sealed class EtcdErrorFormat : IErrorFormat
             { StatusCode: StatusCode.PermissionDenied } => ProblemType.Forbidden.Name,
             { StatusCode: StatusCode.Unauthenticated } => ProblemType.Unauthenticated.Name,
             { StatusCode: StatusCode.Cancelled or StatusCode.DeadlineExceeded } => AuditEntry.Cancelled,
-
-            // The gRPC library uses this text for any exception. EtcdMethodMapper lets an exception through only if the
-            // client has left.
-            { StatusCode: StatusCode.Unknown, Detail: "Exception was thrown by handler." } => AuditEntry.Cancelled,
             _ when EtcdErrors.IsWrongPassword(status) => ProblemType.Unauthenticated.Name,
             _ when status.Detail == EtcdErrors.CredentialEnded().Status.Detail => ProblemType.Unauthenticated.Name,
             _ => status.Detail,

@@ -1,4 +1,3 @@
-using Grpc.AspNetCore.Server.Model;
 using Grpc.Core;
 using RaftStore.Server.Requests;
 using RaftStore.Server.Responses;
@@ -9,18 +8,7 @@ namespace RaftStore.Server.Api.Etcd;
 /// Maps each method of etcd's API to a gRPC endpoint and to JSON gateway endpoints. All endpoints of one method share a
 /// handler and a policy.
 /// </summary>
-/// <remarks>
-/// Unary gRPC calls bypass the gRPC library, and go to <see cref="UnaryGrpcHandler"/> (ADR 58). Only streams use the
-/// library. It treats this class as their service, and asks for them in <see cref="OnServiceMethodDiscovery"/>.
-/// </remarks>
-internal sealed class EtcdMethodMapper(
-    EtcdInterceptor interceptor,
-    JsonGateway gateway,
-    MessageMemoryLimiter memory,
-    IErrorFormat errors,
-    InternalErrorReporter internalErrors,
-    UnaryGrpcHandler unary
-) : IServiceMethodProvider<EtcdMethodMapper>
+internal sealed class EtcdMethodMapper(JsonGateway gateway, IErrorFormat errors, GrpcHandler grpc)
 {
     private static readonly string[] GatewayPrefixes = ["/v3", "/v3beta"];
 
@@ -45,7 +33,7 @@ internal sealed class EtcdMethodMapper(
                 method,
                 jsonPaths,
                 (context, request) => gateway.CallAsync(context, request, handler),
-                HandleUnary: context => unary.HandleAsync(context, handler)
+                context => grpc.HandleAsync(context, handler)
             )
         );
 
@@ -57,7 +45,7 @@ internal sealed class EtcdMethodMapper(
         params string[] jsonPaths
     )
         where TRequest : class, new()
-        where TResponse : class =>
+        where TResponse : class, new() =>
         Add(
             permission,
             new EtcdMethod(
@@ -67,12 +55,15 @@ internal sealed class EtcdMethodMapper(
                     gateway.StreamAsync<TRequest, TResponse>(context, request, (call, requests, responses) =>
                         handler(call, requests[0], responses)
                     ),
-                (grpc, metadata) =>
-                    grpc.AddServerStreamingMethod(
-                        memory.LimitDecoding(method),
-                        metadata,
-                        (_, request, responses, context) =>
-                            StreamAsync(context, call => handler(call, request, responses))
+                context =>
+                    grpc.HandleStreamAsync<TRequest, TResponse>(
+                        context,
+                        isDuplex: false,
+                        async (call, requests, responses) =>
+                        {
+                            await requests.MoveNext(call.Cancelled);
+                            await handler(call, requests.Current, responses);
+                        }
                     )
             )
         );
@@ -85,7 +76,7 @@ internal sealed class EtcdMethodMapper(
         params string[] jsonPaths
     )
         where TRequest : class, new()
-        where TResponse : class =>
+        where TResponse : class, new() =>
         Add(
             permission,
             new EtcdMethod(
@@ -95,13 +86,7 @@ internal sealed class EtcdMethodMapper(
                     gateway.StreamAsync<TRequest, TResponse>(context, request, (call, requests, responses) =>
                         handler(call, new ListStreamReader<TRequest>(requests), responses)
                     ),
-                (grpc, metadata) =>
-                    grpc.AddDuplexStreamingMethod(
-                        memory.LimitDecoding(method),
-                        metadata,
-                        (_, requests, responses, context) =>
-                            StreamAsync(context, call => handler(call, requests, responses))
-                    )
+                context => grpc.HandleStreamAsync(context, isDuplex: true, handler)
             )
         );
 
@@ -122,46 +107,10 @@ internal sealed class EtcdMethodMapper(
                     .Add(method.ApplyTo);
             }
 
-            if (method.HandleUnary is { } handler)
-            {
-                routes
-                    .MapPost(method.Method.FullName, handler)
-                    .WithMetadata(method, GrpcPolicyOf(method))
-                    .Add(method.ApplyTo);
-            }
-        }
-
-        // Map the streams, and wrap the library's handlers, so that their requests count against the memory budget.
-        routes
-            .MapGrpcService<EtcdMethodMapper>()
-            .Add(endpoint =>
-            {
-                EtcdMethod method = endpoint.Metadata.OfType<EtcdMethod>().Single();
-                method.ApplyTo(endpoint);
-                RequestDelegate grpc = endpoint.RequestDelegate!;
-                endpoint.RequestDelegate = context =>
-                {
-                    ApiRequest request = ApiRequest.Of(context);
-                    EtcdInterceptor.NoteGrpcCall(context, request);
-                    memory.LimitRequest(
-                        context,
-                        request.IsPublic,
-                        isDuplex: method.Method.Type == MethodType.DuplexStreaming
-                    );
-                    return grpc(context);
-                };
-            });
-    }
-
-    /// <inheritdoc/>
-    public void OnServiceMethodDiscovery(ServiceMethodProviderContext<EtcdMethodMapper> context)
-    {
-        foreach (EtcdMethod method in _methods)
-        {
-            method.AddStream?.Invoke(
-                context,
-                [method, GrpcPolicyOf(method), new HttpMethodMetadata([HttpMethods.Post])]
-            );
+            routes
+                .MapPost(method.Method.FullName, method.HandleGrpc)
+                .WithMetadata(method, GrpcPolicyOf(method))
+                .Add(method.ApplyTo);
         }
     }
 
@@ -188,43 +137,6 @@ internal sealed class EtcdMethodMapper(
             );
     }
 
-    private async Task StreamAsync(ServerCallContext context, Func<EtcdCall, Task> handler)
-    {
-        try
-        {
-            HttpContext http = context.GetHttpContext();
-            await interceptor.RunStreamAsync(
-                http,
-                EtcdCall.OfGrpc(http, ApiRequest.Of(http), context.CancellationToken),
-                handler
-            );
-            if (http.RequestAborted.IsCancellationRequested)
-            {
-                context.Status = Status.DefaultCancelled;
-            }
-        }
-        catch (Exception exception) when (Translate(context, exception) is { } translated)
-        {
-            throw translated;
-        }
-    }
-
-    /// <summary>
-    /// Converts a handler's exception for the gRPC library, and logs it if it is unexpected. The library catches all
-    /// exceptions, so the middleware never sees them.
-    /// </summary>
-    /// <returns>Null if the exception needs no conversion.</returns>
-    private Exception? Translate(ServerCallContext context, Exception exception) =>
-        exception switch
-        {
-            RpcException or OperationCanceledException or IOException => null,
-
-            // The library throws this when a handler responds to a call that the client has cancelled.
-            InvalidOperationException when context.CancellationToken.IsCancellationRequested =>
-                new OperationCanceledException(),
-            _ => EtcdErrors.OfExpected(exception) ?? EtcdErrors.Of(internalErrors.Report(exception)),
-        };
-
     /// <summary>Presents the messages of a JSON request as a stream.</summary>
     private sealed class ListStreamReader<T>(List<T> messages) : IAsyncStreamReader<T>
     {
@@ -240,15 +152,8 @@ internal sealed class EtcdMethodMapper(
 /// A method of etcd's API. Conventions added to the method apply to all its endpoints. Each endpoint has the method as
 /// metadata.
 /// </summary>
-/// <param name="AddStream">Adds a streaming method to the gRPC library; null for a unary one.</param>
-/// <param name="HandleUnary">Serves a unary method over gRPC; null for a streaming one.</param>
-internal sealed record EtcdMethod(
-    IMethod Method,
-    string[] JsonPaths,
-    ApiHandler HandleJson,
-    Action<ServiceMethodProviderContext<EtcdMethodMapper>, IList<object>>? AddStream = null,
-    RequestDelegate? HandleUnary = null
-) : IEndpointConventionBuilder
+internal sealed record EtcdMethod(IMethod Method, string[] JsonPaths, ApiHandler HandleJson, RequestDelegate HandleGrpc)
+    : IEndpointConventionBuilder
 {
     private readonly List<Action<EndpointBuilder>> _conventions = [];
 

@@ -1,6 +1,7 @@
 using DotNext.Buffers;
 using Grpc.Core;
 using RaftStore.Etcd;
+using RaftStore.Server.Connections;
 using RaftStore.Server.Overload;
 using RaftStore.Server.Requests;
 using RaftStore.Server.Responses;
@@ -85,10 +86,11 @@ internal sealed class JsonGateway(
 
         try
         {
+            using LineWriter<TResponse> lines = new(context.Response);
             context.Response.BeginStream(MediaTypes.Json);
             await RunWithTimeoutAsync(context, end =>
                 interceptor.RunStreamAsync(context, new EtcdCall(request.Call, end), call =>
-                    handler(call, requests, new LineWriter<TResponse>(context.Response))
+                    handler(call, requests, lines)
                 )
             );
         }
@@ -162,8 +164,13 @@ internal sealed class JsonGateway(
     /// <summary>
     /// Sends each message as one HTTP chunk, because OpenStack's client expects one whole message per chunk.
     /// </summary>
-    private sealed class LineWriter<T>(HttpResponse response) : IServerStreamWriter<T>
+    private sealed class LineWriter<T>(HttpResponse response) : IServerStreamWriter<T>, IDisposable
     {
+        /// <summary>Kestrel ends a chunk only at a flush, so chunks are combined below it. Null for HTTP/2.</summary>
+        private readonly ClientPipeWriter? _socket = HttpProtocol.IsHttp2(response.HttpContext.Request.Protocol)
+            ? null
+            : response.HttpContext.Features.Get<ClientPipeWriter>();
+
         /// <inheritdoc/>
         public WriteOptions? WriteOptions { get; set; }
 
@@ -175,9 +182,28 @@ internal sealed class JsonGateway(
         {
             using PoolingArrayBufferWriter<byte> line = new();
             line.Write("{\"result\":"u8);
-            EtcdJson.Write(line, message);
+            if (message is WatchResponse { EncodedEvents: { } events })
+            {
+                // The events are the last field.
+                line.Write(Encode(message).Span[..^1]);
+                for (int i = 0; i < events.Count; i++)
+                {
+                    line.Write(i == 0 ? ",\"events\":["u8 : ","u8);
+                    line.Write(events[i]);
+                }
+
+                line.Write("]}"u8);
+            }
+            else
+            {
+                EtcdJson.Write(line, message);
+            }
+
             line.Write("}\n"u8);
+            _socket?.IsCorked = WriteOptions?.Flags.HasFlag(WriteFlags.BufferHint) == true;
             await response.BodyWriter.WriteAsync(line.WrittenMemory, cancellationToken);
         }
+
+        public void Dispose() => _socket?.IsCorked = false;
     }
 }

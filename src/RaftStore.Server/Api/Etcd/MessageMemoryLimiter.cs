@@ -2,7 +2,6 @@ using System.Buffers.Binary;
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using Grpc.Core;
-using Microsoft.AspNetCore.Http.Features;
 using RaftStore.Cluster.Overload;
 using RaftStore.Etcd;
 using RaftStore.Server.Overload;
@@ -48,14 +47,6 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
         "The request has too many parts for this node's memory budget (--max-memory). Split it."
     );
 
-    private readonly AsyncLocal<MeteredRequestBody> _currentBody = new();
-
-    /// <summary>
-    /// The body of the current stream, from <see cref="LimitRequest"/>. The gRPC library passes no context to
-    /// decompressors and deserializers.
-    /// </summary>
-    public MeteredRequestBody CurrentBody => _currentBody.Value!;
-
     /// <summary>The length in a gRPC message's prefix, which must have arrived.</summary>
     public static long LengthOfFirstMessage(in ReadOnlySequence<byte> buffer)
     {
@@ -79,44 +70,16 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
     /// True if the request may be unauthenticated. Unauthenticated requests must be short and arrive quickly, so that
     /// they cannot exhaust the memory budget.
     /// </param>
-    public MeteredRequestBody Meter(HttpContext context, bool isPublic)
+    /// <param name="endsWhenAborted">See <see cref="MeteredRequestBody.EndsWhenAborted"/>.</param>
+    public MeteredRequestBody Meter(HttpContext context, bool isPublic, bool endsWhenAborted = false)
     {
         // gRPC has its own size limit for each message.
         BodyReader.RemoveKestrelLimit(context);
         CancellationTokenSource? deadline = isPublic ? new(PublicTimeout, time) : null;
-        return new MeteredRequestBody(context, context.Request.BodyReader, deadline);
-    }
-
-    /// <summary>Makes the gRPC library read a stream's requests through <see cref="Meter"/>.</summary>
-    /// <param name="isDuplex">True if the client may send any number of messages.</param>
-    public void LimitRequest(HttpContext context, bool isPublic = false, bool isDuplex = false)
-    {
-        MeteredRequestBody body = Meter(context, isPublic);
-        body.EndsWhenAborted = isDuplex;
-        context.Features.Set<IRequestBodyPipeFeature>(body);
-        context.Response.RegisterForDispose(body);
-        _currentBody.Value = body;
-    }
-
-    /// <summary>
-    /// Wraps a streaming method, so that the gRPC library calls <see cref="HoldDecoding{TRequest}"/> for each request.
-    /// </summary>
-    public Method<TRequest, TResponse> LimitDecoding<TRequest, TResponse>(Method<TRequest, TResponse> method)
-    {
-        Marshaller<TRequest> inner = method.RequestMarshaller;
-        return new(
-            method.Type,
-            method.ServiceName,
-            method.Name,
-            new(inner.ContextualSerializer, Read),
-            method.ResponseMarshaller
-        );
-
-        TRequest Read(DeserializationContext message)
+        return new MeteredRequestBody(context, context.Request.BodyReader, deadline)
         {
-            HoldDecoding<TRequest>(message.PayloadAsReadOnlySequence(), CurrentBody);
-            return inner.ContextualDeserializer(message);
-        }
+            EndsWhenAborted = endsWhenAborted,
+        };
     }
 
     /// <summary>Holds the memory for the objects of a gRPC message, before it is decoded.</summary>
@@ -262,7 +225,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
         HttpContext context,
         PipeReader body,
         CancellationTokenSource? publicDeadline
-    ) : DelegatingPipeReader(body), IRequestBodyPipeFeature, IDisposable
+    ) : DelegatingPipeReader(body), IDisposable
     {
         [SuppressMessage("Usage", "CA2213", Justification = "The request disposes of it, after its response.")]
         private RequestMemory? _memory;
@@ -271,13 +234,11 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
         private bool _isInMessage;
         private bool _isAborted;
 
-        public PipeReader Reader => this;
-
         /// <summary>
         /// True to end the body without an error when its client leaves. That is how every watch ends, and an exception
         /// would be thrown again by each of a dozen callers, which costs more than the rest of the connection's end.
         /// </summary>
-        public bool EndsWhenAborted { get; set; }
+        public bool EndsWhenAborted { get; init; }
 
         [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
         public override async ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
@@ -328,13 +289,6 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
 
             Hold(read.Buffer.Length);
             return read;
-        }
-
-        public override bool TryRead(out ReadResult result)
-        {
-            bool isThere = Inner.TryRead(out result);
-            Hold(result.Buffer.Length);
-            return isThere;
         }
 
         public override void AdvanceTo(SequencePosition consumed, SequencePosition examined)

@@ -89,8 +89,7 @@ public sealed class MessageMemoryLimiterTests
     {
         ManualRequest slow = new(_budget);
         await slow.SendAsync(70_000);
-        _memory.LimitRequest(slow.Context);
-        PipeReader body = slow.Context.Request.BodyReader;
+        using MessageMemoryLimiter.MeteredRequestBody body = _memory.Meter(slow.Context, isPublic: false);
         ReadResult read = await body.ReadAsync();
         body.AdvanceTo(read.Buffer.Start, read.Buffer.End);
         Task<ReadResult> rest = body.ReadAsync().AsTask();

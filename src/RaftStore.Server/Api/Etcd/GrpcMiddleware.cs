@@ -1,32 +1,46 @@
 using System.Collections.Frozen;
 using Microsoft.AspNetCore.Http.Features;
+using RaftStore.Cluster.Overload;
 using RaftStore.Server.Middleware;
+using RaftStore.Server.Overload;
 using RaftStore.Server.Requests;
+using RaftStore.Services.Watches;
 
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>
-/// Takes a unary gRPC call past routing and the other middleware, straight to its <see cref="RequestScope"/> and its
-/// handler (ADR 58). A call that may wait for long, such as that for a lock, stays in the pipeline, which limits their
-/// number.
+/// Takes a gRPC call past routing and the middleware of the HTTP API, straight to its <see cref="RequestScope"/> and
+/// its handler (ADR 58).
 /// </summary>
-internal sealed class UnaryGrpcMiddleware
+internal sealed class GrpcMiddleware
 {
     private readonly RequestDelegate _next;
+    private readonly RequestDelegate _handler;
     private readonly RequestScope _scope;
     private readonly FrozenDictionary<string, Route> _routes;
 
-    /// <summary>Finds the unary methods among the endpoints.</summary>
-    public UnaryGrpcMiddleware(RequestDelegate next, RequestScope scope, EndpointDataSource endpoints)
+    /// <summary>Finds the gRPC methods among the endpoints.</summary>
+    public GrpcMiddleware(
+        RequestDelegate next,
+        RequestScope scope,
+        EndpointDataSource endpoints,
+        MemoryBudget budget,
+        WatchService watches
+    )
     {
+        _handler = new LongRunningLimitMiddleware(
+            context => context.GetEndpoint()!.RequestDelegate!(context),
+            budget,
+            watches
+        ).InvokeAsync;
         _next = next;
         _scope = scope;
         Dictionary<string, Route> routes = [];
         foreach (Endpoint endpoint in endpoints.Endpoints)
         {
             if (
-                endpoint.Metadata.GetMetadata<EndpointPolicy>() is { IsGrpc: true, IsLongRunning: false } policy
-                && endpoint.Metadata.GetMetadata<EtcdMethod>() is { HandleUnary: not null, Method.FullName: var path }
+                endpoint.Metadata.GetMetadata<EndpointPolicy>() is { IsGrpc: true } policy
+                && endpoint.Metadata.GetMetadata<EtcdMethod>() is { Method.FullName: var path }
             )
             {
                 routes.Add(path, new Route(endpoint, RequestTarget.Parse(path), policy));
@@ -53,7 +67,7 @@ internal sealed class UnaryGrpcMiddleware
         ApiRequest request = new(route.Target, route.Policy);
         context.Features.Set(request);
         context.SetEndpoint(route.Endpoint);
-        return _scope.RunAsync(context, request, context.GetEndpoint()!.RequestDelegate!);
+        return _scope.RunAsync(context, request, _handler);
     }
 
     private sealed record Route(Endpoint Endpoint, RequestTarget Target, EndpointPolicy Policy);
