@@ -35,21 +35,23 @@ internal sealed class OptionsValidator(IServiceCollection registered, IServicePr
 
     /// <summary>Binds and validates each class. Only this thread sees the candidate, and nothing is cached.</summary>
     /// <param name="provider">The provider whose values the candidate would replace.</param>
+    /// <param name="tried">The candidate.</param>
     /// <param name="valid">
     /// The values that the candidate is compared with, to name the settings that have changed.
     /// </param>
     /// <returns>What is wrong, without any value; null if nothing is.</returns>
-    public string? FindFault(object provider, Dictionary<string, string?> candidate, Dictionary<string, string?> valid)
+    public string? FindFault(object provider, ConfigurationSnapshot tried, Dictionary<string, string?> valid)
     {
         using IServiceScope scope = services.CreateScope();
-        ConfigurationSnapshot snapshot = new(candidate) { Reads = [] };
+        Dictionary<string, string?> candidate = tried.Values;
+        ConfigurationSnapshot snapshot = tried.ForTrial();
         foreach (Type type in _trials)
         {
             try
             {
                 // Resolving may create singletons, which must not see the candidate.
                 var trial = (ITrial)scope.ServiceProvider.GetRequiredService(type);
-                snapshot.Reads.Clear();
+                snapshot.Reads!.Clear();
                 using (ConfigurationReadScope.BeginTrial(provider, snapshot))
                 {
                     trial.CreateAll();
@@ -67,7 +69,7 @@ internal sealed class OptionsValidator(IServiceCollection registered, IServicePr
                 ];
                 string[] read =
                 [
-                    .. Enumerable.Reverse(snapshot.Reads).Intersect(changed, StringComparer.OrdinalIgnoreCase),
+                    .. Enumerable.Reverse(snapshot.Reads!).Intersect(changed, StringComparer.OrdinalIgnoreCase),
                 ];
                 string reason =
                     e is OptionsValidationException

@@ -44,10 +44,8 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
     /// <summary>Completes when <see cref="Load"/> may return, or fails with the exception that it throws.</summary>
     private readonly TaskCompletionSource _loaded = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    private readonly Channel<(StoreView View, ClusterPosition Cluster)> _unapplied = NewestOnly<(
-        StoreView,
-        ClusterPosition
-    )>();
+    /// <summary>Signals that <see cref="_newest"/> must be applied.</summary>
+    private readonly Channel<bool> _unapplied = NewestOnly<bool>();
     private readonly Channel<LoadedConfiguration> _unsaved = NewestOnly<LoadedConfiguration>();
     private readonly object _publishing = new();
 
@@ -58,7 +56,12 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
     private (LoadedConfiguration Loaded, LoadedConfiguration? Copy)? _unvalidated;
 
     /// <summary>The newest revision from the store. Guarded by <see cref="_publishing"/>.</summary>
-    private (StoreView, ClusterPosition) _newest;
+    private (StoreView View, ClusterPosition Cluster) _newest;
+
+    /// <summary>
+    /// The keys that have changed since the mapper last ran; null if unknown. Guarded by the same lock.
+    /// </summary>
+    private HashSet<ByteSequence>? _changed;
 
     private volatile ConfigurationSnapshot _snapshot = ConfigurationSnapshot.Copy([]);
     private Task? _saving; // null until Load has started the loops
@@ -104,11 +107,7 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
     {
         lock (_publishing)
         {
-            Dictionary<string, string?> values = new(_snapshot.Values, StringComparer.OrdinalIgnoreCase)
-            {
-                [key] = value,
-            };
-            Publish(new ConfigurationSnapshot(values));
+            Publish(_snapshot.With([key], _ => new(key, value)));
         }
     }
 
@@ -144,8 +143,9 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
         {
             ConfigurationSnapshot fallback = ConfigurationSnapshot.Copy(copy?.Values ?? []);
             if (
-                FindRejection(validator, loaded, fallback) is { } rejection
-                && validator.FindFault(this, fallback.Values, []) is null
+                FindRejection(validator, loaded.Cluster, ConfigurationSnapshot.Copy(loaded.Values), fallback.Values)
+                    is { } rejection
+                && validator.FindFault(this, fallback, []) is null
             )
             {
                 _unvalidated = null;
@@ -163,7 +163,15 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
     {
         if (_unvalidated is var (loaded, copy))
         {
-            if (FindRejection(validator, loaded, ConfigurationSnapshot.Copy(copy?.Values ?? [])) is { } rejection)
+            if (
+                FindRejection(
+                    validator,
+                    loaded.Cluster,
+                    ConfigurationSnapshot.Copy(loaded.Values),
+                    ConfigurationSnapshot.Copy(copy?.Values ?? []).Values
+                ) is
+                { } rejection
+            )
             {
                 Stop();
                 throw new InvalidOperationException($"{rejection} There is no valid last good copy.");
@@ -178,7 +186,7 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
         {
             lock (_publishing)
             {
-                _ = Rejection is not null && _unapplied.Writer.TryWrite(_newest);
+                _ = Rejection is not null && _unapplied.Writer.TryWrite(true);
             }
         });
         _validator!.TrySetResult(validator);
@@ -257,9 +265,11 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
                 try
                 {
                     client ??= new RaftStoreClient(_clientOptions);
+                    bool isFirst = true;
                     await foreach (StoreView view in client.FollowAsync(_prefix, _disposed.Token).ConfigureAwait(false))
                     {
-                        Receive(view, client.Cluster! with { Revision = view.Revision }, copy);
+                        Receive(view, client.Cluster! with { Revision = view.Revision }, copy, isFirst);
+                        isFirst = false;
                         reported = null;
                     }
                 }
@@ -285,14 +295,18 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
         }
     }
 
-    private void Receive(StoreView view, ClusterPosition cluster, LoadedConfiguration? copy)
+    /// <param name="isFirst">True if the view does not follow another, so that its changes name no deleted key.</param>
+    private void Receive(StoreView view, ClusterPosition cluster, LoadedConfiguration? copy, bool isFirst)
     {
         lock (_publishing)
         {
             _newest = (view, cluster);
             if (_loaded.Task.IsCompleted)
             {
-                _unapplied.Writer.TryWrite(_newest);
+                // Keys that come and go must not pile up while a reload callback is stuck.
+                _changed = isFirst || _changed?.Count > view.Count ? null : _changed;
+                _changed?.UnionWith(view.Changes.Select(change => change.Entry.Key));
+                _unapplied.Writer.TryWrite(true);
                 return;
             }
         }
@@ -317,8 +331,10 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
 
         // Save the first copy synchronously, so that an unwritable path is noticed at startup and not during the next
         // outage.
-        LoadedConfiguration loaded = new(cluster, _mapper.Map(view, isStrict: !_isOptional), _mapper.ValidJson);
-        Apply(loaded);
+        ConfigurationSnapshot snapshot = _mapper.Map(view, changed: null, isStrict: !_isOptional);
+        LoadedConfiguration loaded = new(cluster, snapshot.Values, _mapper.ValidJson);
+        _changed = [];
+        Apply(snapshot, cluster);
         if (Validates)
         {
             _unvalidated = (loaded, copy);
@@ -331,23 +347,51 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
         _loaded.SetResult();
     }
 
-    private void Apply(LoadedConfiguration loaded)
+    private void Apply(ConfigurationSnapshot snapshot, ClusterPosition cluster)
     {
         Rejection = null;
-        Publish(new ConfigurationSnapshot(loaded.Values));
-        ConfigurationLog.Loaded(_log, _prefix, loaded.Cluster.Revision);
+        Publish(snapshot);
+        ConfigurationLog.Loaded(_log, _prefix, cluster.Revision);
     }
 
     private string? FindRejection(
         OptionsValidator? validator,
-        LoadedConfiguration loaded,
-        ConfigurationSnapshot valid
+        ClusterPosition cluster,
+        ConfigurationSnapshot candidate,
+        Dictionary<string, string?> valid
     ) =>
-        validator?.FindFault(this, loaded.Values, valid.Values) is { } fault
+        validator?.FindFault(this, candidate, valid) is { } fault
             ? FormattableString.Invariant(
-                $"Revision {loaded.Cluster.Revision} of the configuration '{_prefix}' is rejected: {fault}"
+                $"Revision {cluster.Revision} of the configuration '{_prefix}' is rejected: {fault}"
             )
             : null;
+
+    /// <summary>Maps the newest revision.</summary>
+    private ConfigurationSnapshot MapNewest(out ClusterPosition cluster)
+    {
+        StoreView view;
+        HashSet<ByteSequence>? changed;
+        lock (_publishing)
+        {
+            (view, cluster) = _newest;
+            changed = _changed;
+            _changed = [];
+        }
+
+        try
+        {
+            return _mapper.Map(view, changed, isStrict: false);
+        }
+        catch
+        {
+            lock (_publishing)
+            {
+                _changed = null;
+            }
+
+            throw;
+        }
+    }
 
     private void Reject(string rejection)
     {
@@ -398,10 +442,9 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
         OptionsValidator? validator = _validator is null
             ? null
             : await _validator.Task.WaitAsync(_disposed.Token).ConfigureAwait(false);
-        await foreach (
-            (StoreView view, ClusterPosition cluster) in _unapplied.Reader.ReadAllAsync().ConfigureAwait(false)
-        )
+        await foreach (bool _ in _unapplied.Reader.ReadAllAsync().ConfigureAwait(false))
         {
+            ClusterPosition? cluster = null;
             try
             {
                 if (_disposed.IsCancellationRequested)
@@ -409,15 +452,15 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
                     return;
                 }
 
-                LoadedConfiguration loaded = new(cluster, _mapper.Map(view, isStrict: false), _mapper.ValidJson);
-                if (FindRejection(validator, loaded, _snapshot) is { } rejection)
+                ConfigurationSnapshot snapshot = MapNewest(out cluster);
+                if (FindRejection(validator, cluster, snapshot, _snapshot.Values) is { } rejection)
                 {
                     Reject(rejection);
                     continue;
                 }
 
-                Apply(loaded);
-                _unsaved.Writer.TryWrite(loaded);
+                Apply(snapshot, cluster);
+                _unsaved.Writer.TryWrite(new(cluster, snapshot.Values, _mapper.ValidJson));
                 try
                 {
                     OnReload();
@@ -432,7 +475,7 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
             {
                 // A reload callback threw. The exception does not prevent other reload callbacks from running, and does
                 // not unregister any.
-                ConfigurationLog.CallbackFailed(_log, _prefix, view.Revision, e);
+                ConfigurationLog.CallbackFailed(_log, _prefix, cluster?.Revision ?? 0, e);
             }
         }
     }

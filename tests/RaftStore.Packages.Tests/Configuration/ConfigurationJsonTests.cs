@@ -95,6 +95,33 @@ public sealed class ConfigurationJsonTests(SingleNode node) : IDisposable
         await UntilAsync("the corrected document arrives", () => restarted.Get<IConfiguration>()["A"] == "4");
     }
 
+    // A reload maps only the keys that have changed, and a start maps them all.
+    [Fact]
+    public async Task Reload_AfterRandomChanges_ReadsLikeANewStart()
+    {
+        string[] singles = ["A/x", "a:X", "A/y/z", "B", "Routes/shop/C", "routes/SHOP/d", "Folder/"];
+        string[] documents = ["base.json", "added.json", "Routes/shop"];
+        string[] json = ["{}", """{"C":1,"A":{"x":2}}""", """{"B":{"deep":3},"Routes":{"shop":{"D":4}}}"""];
+        Random random = new(1);
+        using IHost running = await StartAsync();
+        for (int round = 0; round < 15; round++)
+        {
+            foreach (string key in random.GetItems<string>([.. singles, .. documents], 4))
+            {
+                string value = documents.Contains(key) ? json[random.Next(json.Length)] : new('v', random.Next(3));
+                await (random.Next(3) == 0 ? (Task)Store.DeleteAsync(key) : Store.PutAsync(key, value));
+            }
+
+            await Store.PutAsync("Round", $"{round}");
+            await Eventually.HoldsAsync("the reload", () => running.Get<IConfiguration>()["Round"] == $"{round}");
+            using IHost started = await StartAsync($"copy{round}");
+            Assert.Equal(Lines(started), Lines(running), StringComparer.OrdinalIgnoreCase);
+        }
+
+        static string[] Lines(IHost host) =>
+            [.. host.Get<IConfiguration>().AsEnumerable().Select(pair => $"{pair.Key}={pair.Value ?? "null"}")];
+    }
+
     private Task<IHost> StartAsync(string copy = "copy")
     {
         HostApplicationBuilder builder = Builder(node.Cluster.ConnectionString);
