@@ -47,6 +47,16 @@ internal sealed class Session : IDisposable
         TargetCluster target = options.Target(parsed, io);
         _tls = new Lazy<SslClientAuthenticationOptions?>(() => options.Tls(parsed, io, target.Context?.CaFile));
         CaFile = options.CaFile(parsed, io);
+
+        // Only backups are read from another host than the cluster's.
+        bool readsBackups =
+            parsed.CommandResult.Command.FullName().StartsWith("kvctl backup", StringComparison.Ordinal)
+            || parsed.GetResult("--from-backup") is not null;
+        if (io.OwnsProcess && (CaFile ?? target.Context?.CaFile) is not null && !readsBackups)
+        {
+            SystemCas.Hide();
+        }
+
         ClusterId = target.ClusterId;
         Endpoints = target.Endpoints;
         HasExplicitEndpoints = target.IsExplicit;
