@@ -80,6 +80,14 @@ public sealed class RaftStoreClient : IRaftStoreClient
     /// <inheritdoc/>
     public IHistoryClient History => _history;
 
+    /// <inheritdoc cref="HistoryClient.CountAsync"/>
+    internal Task<DiffCounts> CountDifferencesAsync(
+        KeyRange range,
+        (long From, long To) revisions,
+        ReadConsistency consistency,
+        CancellationToken cancellationToken
+    ) => _history.CountAsync(range, revisions, consistency, cancellationToken);
+
     /// <inheritdoc cref="RaftStoreClientExtensions.WithMessage"/>
     public RaftStoreClient WithMessage(string? message)
     {

@@ -82,7 +82,15 @@ public sealed record ChangedKey(
     [property: JsonNumberHandling(JsonNumberHandling.AllowReadingFromString | JsonNumberHandling.WriteAsString)]
     [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
         long Lease = 0
-);
+)
+{
+    /// <summary>With <c>values</c>: the value of a put, base64 in JSON; absent if it is longer than 64 KiB.</summary>
+    public byte[]? Value { get; init; }
+
+    /// <summary>The revision that created the key; absent without <see cref="Value"/>.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public long CreateRevision { get; init; }
+}
 
 /// <summary>
 /// The response to <c>GET /v1/diff</c>: one page of the keys whose values differ between two revisions, in key order.
@@ -93,7 +101,14 @@ public sealed record ChangedKey(
 /// <param name="To">The revision of <c>to</c>. Pass it for later pages.</param>
 /// <param name="Changes">At most 1,000 keys, or about 4 MiB.</param>
 /// <param name="Cursor">The value to pass as <c>cursor</c> to get the next page; absent on the last page.</param>
-public sealed record DiffResponse(long From, long To, IReadOnlyList<KeyDifference> Changes, string? Cursor = null);
+public sealed record DiffResponse(long From, long To, IReadOnlyList<KeyDifference> Changes, string? Cursor = null)
+{
+    /// <summary>With <c>count_only</c>: the totals of the whole diff, whose keys are then not listed.</summary>
+    public DiffCounts? Counts { get; init; }
+}
+
+/// <summary>How many keys exist only at <c>to</c>, have two values, and exist only at <c>from</c>.</summary>
+public sealed record DiffCounts(long Created, long Changed, long Deleted);
 
 /// <summary>A key at two revisions. At least one item is present.</summary>
 /// <param name="Before">The item at <c>from</c>; absent if the key did not exist.</param>

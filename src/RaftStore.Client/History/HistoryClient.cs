@@ -58,7 +58,8 @@ internal sealed class HistoryClient(ClientContext context, RequestRunner runner,
                 .Add("until", until)
                 .Add("limit", options.PageSize)
                 .Add("changes", options.MaxChanges)
-                .Add("min_deletes", options.MinDeletes);
+                .Add("min_deletes", options.MinDeletes)
+                .AddFlag("values", options.WithValues);
             if (options.Author is not null)
             {
                 target = target.Add("author", Uri.EscapeDataString(options.Author));
@@ -98,11 +99,40 @@ internal sealed class HistoryClient(ClientContext context, RequestRunner runner,
     {
         ArgumentNullException.ThrowIfNull(from);
         options ??= new DiffOptions();
-        Moment? start = ToAbsolute(from);
-        Moment? end = ToAbsolute(options.To);
-        string? cursor = null;
-        long newest = 0;
-        do
+        Task<DiffPage>? reading = ReadAsync(ToAbsolute(from), ToAbsolute(options.To), cursor: null, newest: 0);
+        try
+        {
+            while (reading is not null)
+            {
+                DiffPage page = await reading.ConfigureAwait(false);
+
+                // The node finds the next page while the caller handles this one.
+                reading = page.Cursor is null
+                    ? null
+                    : ReadAsync(
+                        Moment.FromRevision(page.From),
+                        Moment.FromRevision(page.To),
+                        page.Cursor,
+                        Math.Max(page.From, page.To)
+                    );
+                foreach (DiffPage.Pair pair in page.Changes)
+                {
+                    yield return new EntryDifference
+                    {
+                        Key = (pair.Before ?? pair.After)!.Key,
+                        Before = pair.Before,
+                        After = pair.After,
+                    };
+                }
+            }
+        }
+        finally
+        {
+            // If the caller has stopped early, nobody else observes a failure of the next page.
+            _ = reading is null ? null : ClientRuntime.After(reading, static ended => ended.Exception);
+        }
+
+        async Task<DiffPage> ReadAsync(Moment? start, Moment? end, string? cursor, long newest)
         {
             RequestTarget target = RequestTarget
                 .Of("/v1/diff", range)
@@ -117,23 +147,29 @@ internal sealed class HistoryClient(ClientContext context, RequestRunner runner,
 
             ApiResponse response = await GetAsync("diff", target, options.Consistency, newest, cancellationToken)
                 .ConfigureAwait(false);
-            DiffResponse page = response.Read(ApiJson.Default.DiffResponse);
-            foreach ((KvItem? before, KvItem? after) in page.Changes)
-            {
-                KvItem item = before ?? after ?? throw response.Malformed("a difference has no item");
-                yield return new EntryDifference
-                {
-                    Key = item.Key,
-                    Before = StoreEntry.OrNull(before),
-                    After = StoreEntry.OrNull(after),
-                };
-            }
+            DiffPage page = response.Read(DiffJson.Default.DiffPage);
+            return Array.Exists(page.Changes, pair => pair is null or { Before: null, After: null })
+                ? throw response.Malformed("a difference has no item")
+                : page;
+        }
+    }
 
-            start = Moment.FromRevision(page.From);
-            end = Moment.FromRevision(page.To);
-            cursor = page.Cursor;
-            newest = Math.Max(page.From, page.To);
-        } while (cursor is not null);
+    /// <summary>Lets a node count the keys that differ between two revisions.</summary>
+    public async Task<DiffCounts> CountAsync(
+        KeyRange range,
+        (long From, long To) revisions,
+        ReadConsistency consistency,
+        CancellationToken caller
+    )
+    {
+        RequestTarget target = RequestTarget
+            .Of("/v1/diff", range)
+            .Add("from", revisions.From)
+            .Add("to", revisions.To)
+            .AddFlag("count_only", true);
+        ApiResponse response = await GetAsync("diff", target, consistency, minRevision: 0, caller)
+            .ConfigureAwait(false);
+        return response.Read(ApiJson.Default.DiffResponse).Counts ?? throw response.Malformed("it has no counts");
     }
 
     public Task<RevertResult> PreviewRevertAsync(
@@ -227,6 +263,15 @@ internal sealed class HistoryClient(ClientContext context, RequestRunner runner,
                     Kind = Watcher.KindOf(change.Type),
                     Key = change.Key,
                     Version = change.Version,
+                    Entry = change.Value is null
+                        ? null
+                        : new(change.Key, change.Value)
+                        {
+                            CreateRevision = change.CreateRevision,
+                            ModRevision = revision.Revision,
+                            Version = change.Version,
+                            Lease = change.Lease,
+                        },
                 }),
             ],
         };

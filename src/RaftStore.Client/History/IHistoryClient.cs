@@ -39,7 +39,7 @@ public interface IHistoryClient
     );
 
     /// <summary>
-    /// Lists the keys whose values differ between two moments, in byte order. Only one page is in memory at a time.
+    /// Lists the keys whose values differ between two moments, in byte order. It reads one page ahead.
     /// </summary>
     IAsyncEnumerable<EntryDifference> DiffAsync(
         KeyRange range,

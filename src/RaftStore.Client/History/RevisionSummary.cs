@@ -15,6 +15,9 @@ public sealed class LogOptions
     /// <summary>Only the revisions of the user or token with this name are listed; null for all.</summary>
     public string? Author { get; init; }
 
+    /// <summary>Whether to fill in <see cref="ChangeSummary.Entry"/>.</summary>
+    public bool WithValues { get; init; }
+
     /// <summary>The most changes to list for each revision, from 0 to 1,000. The default is 10.</summary>
     public int MaxChanges { get; init; } = 10;
 
@@ -55,7 +58,7 @@ public sealed class RevisionSummary
     public ByteSequence CommonPrefix { get; init; }
 }
 
-/// <summary>One change of one key, without its value.</summary>
+/// <summary>One change of one key.</summary>
 public sealed class ChangeSummary
 {
     /// <summary>What happened to the key.</summary>
@@ -66,4 +69,10 @@ public sealed class ChangeSummary
 
     /// <summary>The key's version after the change: 1 if a put created the key, and 0 after a deletion.</summary>
     public long Version { get; init; }
+
+    /// <summary>
+    /// With <see cref="LogOptions.WithValues"/>, what a put wrote. Null for a value above 64 KiB: read that at its
+    /// revision.
+    /// </summary>
+    public StoreEntry? Entry { get; init; }
 }

@@ -51,58 +51,12 @@ internal static class GetBatchJson
                 && json.Read()
             )
             {
-                entries.Add(
-                    json.TokenType == JsonTokenType.StartObject ? ReadItem(ref json, keys[entries.Count]) : null
-                );
+                entries.Add(json.TokenType == JsonTokenType.StartObject ? StoreEntryConverter.Read(ref json) : null);
             }
         }
 
         return entries.Count == keys.Length
             ? entries
             : throw new JsonException($"The response has {entries.Count} results for {keys.Length} keys.");
-    }
-
-    private static StoreEntry ReadItem(ref Utf8JsonReader json, ByteSequence key)
-    {
-        byte[] value = [];
-        long created = 0;
-        long modified = 0;
-        long version = 0;
-        long lease = 0;
-        while (json.Read() && json.TokenType == JsonTokenType.PropertyName)
-        {
-            ReadOnlySpan<byte> name = json.ValueSpan;
-            json.Read();
-            if (name.SequenceEqual("value"u8))
-            {
-                value = json.GetBytesFromBase64();
-            }
-            else if (name.SequenceEqual("createRevision"u8))
-            {
-                created = json.GetInt64();
-            }
-            else if (name.SequenceEqual("modRevision"u8))
-            {
-                modified = json.GetInt64();
-            }
-            else if (name.SequenceEqual("version"u8))
-            {
-                version = json.GetInt64();
-            }
-            else if (name.SequenceEqual("lease"u8))
-            {
-                lease = long.Parse(json.ValueSpan, CultureInfo.InvariantCulture);
-            }
-
-            json.Skip();
-        }
-
-        return new StoreEntry(key, value)
-        {
-            CreateRevision = created,
-            ModRevision = modified,
-            Version = version,
-            Lease = lease,
-        };
     }
 }

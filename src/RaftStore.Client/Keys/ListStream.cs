@@ -50,9 +50,9 @@ internal static class ListStream
             KeyRange rest = last is null ? range : range.After(last.Key, options.Reverse);
             ApiRequest request = Request(rest, options, revision, count) with { Avoids = broken };
             ApiResponse head = await runner.RunAsync(request, caller).ConfigureAwait(false);
-            using StreamReader body = new(head.Stream ?? throw head.ToException());
+            using LineReader body = new(head.Stream ?? throw head.ToException());
             revision ??= head.Revision;
-            (string? Text, bool IsBroken) line = default;
+            (ReadOnlyMemory<byte>? Text, bool IsBroken) line = default;
 
             // If the node behind a proxy dies, the response may end in the middle of a line without any error. So count
             // down the entries that the node has announced, if it has.
@@ -62,13 +62,13 @@ internal static class ListStream
                 line = await ReadLineAsync(runner, body, caller).ConfigureAwait(false);
 
                 // A line without its closing brace was cut off.
-                if (line.Text is not { } text || (missing is not null && !text.EndsWith('}')))
+                if (line.Text is not { } text || (missing is not null && !text.Span.EndsWith((byte)'}')))
                 {
                     break;
                 }
 
                 missing--;
-                last = Parse(text, head);
+                last = Parse(text.Span, head);
                 page.Add(last);
                 count++;
                 emptyAttempts = 0;
@@ -105,12 +105,12 @@ internal static class ListStream
         }
     }
 
-    private static StoreEntry Parse(string line, ApiResponse head)
+    private static StoreEntry Parse(ReadOnlySpan<byte> line, ApiResponse head)
     {
         try
         {
             if (
-                line.StartsWith("{\"error\":", StringComparison.Ordinal)
+                line.StartsWith("{\"error\":"u8)
                 && JsonSerializer.Deserialize(line, ApiJson.Default.ErrorLine) is { Error: var error }
             )
             {
@@ -127,9 +127,9 @@ internal static class ListStream
                 };
             }
 
-            return StoreEntry.Of(
-                JsonSerializer.Deserialize(line, ApiJson.Default.KvItem) ?? throw new JsonException("an item is null")
-            );
+            Utf8JsonReader json = new(line);
+            json.Read();
+            return StoreEntryConverter.Read(ref json);
         }
         catch (JsonException e)
         {
@@ -166,16 +166,16 @@ internal static class ListStream
     }
 
     /// <returns>The line. The text is null at the end of the body, or if the connection is broken.</returns>
-    private static async ValueTask<(string? Text, bool IsBroken)> ReadLineAsync(
+    private static async ValueTask<(ReadOnlyMemory<byte>? Text, bool IsBroken)> ReadLineAsync(
         RequestRunner runner,
-        StreamReader body,
+        LineReader body,
         CancellationToken caller
     )
     {
         runner.ThrowIfInterrupted(caller);
         try
         {
-            return (await body.ReadLineAsync(CancellationToken.None).ConfigureAwait(false), false);
+            return (await body.ReadAsync().ConfigureAwait(false), false);
         }
         catch (IOException)
         {

@@ -78,6 +78,7 @@ internal sealed class ScopedHistoryClient(IHistoryClient parent, KeyScope scope)
         {
             Revision = summary.Revision,
             Info = summary.Info,
+            UndoneBy = summary.UndoneBy,
             Puts = summary.Puts,
             Deletes = summary.Deletes,
             Changes =
@@ -87,6 +88,7 @@ internal sealed class ScopedHistoryClient(IHistoryClient parent, KeyScope scope)
                     Kind = change.Kind,
                     Key = scope.Remove(change.Key),
                     Version = change.Version,
+                    Entry = scope.RemoveOrNull(change.Entry),
                 }),
             ],
             CommonPrefix = scope.Remove(summary.CommonPrefix),

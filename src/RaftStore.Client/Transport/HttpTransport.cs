@@ -1,5 +1,7 @@
+using System.Buffers;
 using System.Collections.Concurrent;
 using System.Diagnostics;
+using System.IO.Pipelines;
 using System.Net;
 using System.Net.Http.Headers;
 using System.Runtime.CompilerServices;
@@ -184,22 +186,26 @@ internal sealed class HttpTransport : IDisposable
 
     private static async Task<byte[]> ReadToEndAsync(Stream body, int limit, CancellationToken cancellationToken)
     {
-        byte[] bytes = new byte[256];
-        int length = 0;
-        for (
-            int count;
-            (count = await body.ReadAsync(bytes.AsMemory(length), cancellationToken).ConfigureAwait(false)) > 0;
-
-        )
+        // The pipe's buffers are pooled, so only the result is garbage.
+        PipeReader pipe = PipeReader.Create(body, new(bufferSize: 64 << 10, leaveOpen: true));
+        try
         {
-            length += count;
-            if (CheckLength(length, limit) == bytes.Length)
+            while (true)
             {
-                Array.Resize(ref bytes, (int)Math.Min(2L * length, Array.MaxLength));
+                ReadResult read = await pipe.ReadAsync(cancellationToken).ConfigureAwait(false);
+                CheckLength(read.Buffer.Length, limit);
+                if (read.IsCompleted)
+                {
+                    return read.Buffer.ToArray();
+                }
+
+                pipe.AdvanceTo(read.Buffer.Start, read.Buffer.End);
             }
         }
-
-        return bytes[..length];
+        finally
+        {
+            await pipe.CompleteAsync().ConfigureAwait(false);
+        }
     }
 
     private ConnectionPool PoolOf(CallAttempt attempt) =>

@@ -4,10 +4,14 @@ using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.History;
 
-/// <summary>One change of a key, without its value.</summary>
+/// <summary>One change of a key.</summary>
 /// <param name="Version">The key's new version; 0 for a deletion.</param>
 /// <param name="Lease">The key's lease, or the lease whose expiry deleted the key; 0 for none.</param>
-public readonly record struct LoggedChange(byte[] Key, long Version, int ValueBytes, long Lease);
+public readonly record struct LoggedChange(byte[] Key, long Version, int ValueBytes, long Lease)
+{
+    /// <summary>What a put wrote; null unless values were asked for, and this one is short.</summary>
+    public (byte[] Value, long CreateRevision)? Put { get; init; }
+}
 
 /// <summary>What one revision changed in a range.</summary>
 /// <param name="Changes">The first few changes, in the order in which they were made.</param>
@@ -41,11 +45,13 @@ public sealed class ChangeLogPage
     private const int MaxExamined = 100_000;
 
     /// <summary>
-    /// The size of a page's keys. Each change and each revision counts <see cref="OverheadBytes"/> more.
+    /// The size of a page's keys and values. Each change and each revision counts <see cref="OverheadBytes"/> more.
     /// </summary>
     private const int MaxBytes = 256 << 10;
 
     private const int OverheadBytes = 100;
+
+    private const int MaxValueBytes = 64 << 10;
 
     /// <summary>How many revisions the search of the index keeps: more than the largest page.</summary>
     private const int MaxFound = 1024;
@@ -106,6 +112,9 @@ public sealed class ChangeLogPage
 
     /// <summary>Leaves out the revisions whose <see cref="History.Author.Name"/> is another; null for none.</summary>
     public string? Author { get; init; }
+
+    /// <summary>True to copy the values of up to 64 KiB.</summary>
+    public bool HasValues { get; init; }
 
     /// <summary>The revisions found so far, newest first.</summary>
     public IReadOnlyList<LoggedRevision> Revisions => _revisions;
@@ -242,8 +251,14 @@ public sealed class ChangeLogPage
             foreach (long position in _listed.Reverse().TakeWhile(_ => _bytes - startBytes < MaxBytes))
             {
                 KvItemSpan item = store[_log[position]].AsSpan();
-                changes.Add(new LoggedChange(item.Key.ToArray(), item.Version, item.ValueLength, item.Lease));
-                _bytes += item.Key.Length + OverheadBytes;
+                bool hasValue = HasValues && item is { Version: > 0, ValueLength: <= MaxValueBytes };
+                changes.Add(
+                    new LoggedChange(item.Key.ToArray(), item.Version, item.ValueLength, item.Lease)
+                    {
+                        Put = hasValue ? (item.Value.ToArray(), item.CreateRevision) : null,
+                    }
+                );
+                _bytes += (hasValue ? item.Length : item.Key.Length) + OverheadBytes;
             }
 
             byte[]? prefix = changes.Count < _counts.Puts + _counts.Deletes ? SharedPrefix(store).ToArray() : null;

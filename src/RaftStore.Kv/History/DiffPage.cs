@@ -18,6 +18,9 @@ public readonly record struct DiffCursor(byte[] Head, long Skipped)
 /// </summary>
 public sealed class DiffPage
 {
+    /// <summary>The most that <see cref="Items"/> holds, in bytes.</summary>
+    public const int MaxCopiedBytes = 256 << 10;
+
     /// <summary>The size of a page's keys, which are held in memory.</summary>
     private const int MaxKeyBytes = 256 << 10;
 
@@ -31,9 +34,12 @@ public sealed class DiffPage
     private readonly int _maxKeys;
     private readonly bool _keysOnly;
     private readonly List<byte[]> _keys = [];
+    private readonly List<(StoredItem? From, StoredItem? To)> _items = [];
+    private readonly bool _isBackwards;
     private long _skipped;
     private long _keyBytes;
     private long _valueBytes;
+    private (long Created, long Changed, long Deleted) _counts;
 
     /// <summary>Begins a page.</summary>
     /// <param name="revisions">Two readable revisions, in any order.</param>
@@ -52,6 +58,7 @@ public sealed class DiffPage
     {
         _maxKeys = maxKeys;
         _keysOnly = keysOnly;
+        _isBackwards = revisions.From > revisions.To;
         _start = cursor ?? new DiffCursor([], 0);
         if (range.Contains(_start.Head))
         {
@@ -67,6 +74,15 @@ public sealed class DiffPage
 
     /// <summary>The keys found so far.</summary>
     public IReadOnlyList<byte[]> Keys => _keys;
+
+    /// <summary>The first keys' items at both revisions. They save the caller two searches for each key.</summary>
+    public IReadOnlyList<(StoredItem? From, StoredItem? To)> Items => _items;
+
+    /// <summary>True to examine the whole range for <see cref="Counts"/>, and to list no key.</summary>
+    public bool CountsOnly { get; init; }
+
+    /// <summary>With <see cref="CountsOnly"/>: the keys found so far, by what happened to them.</summary>
+    public (long Created, long Changed, long Deleted) Counts => _counts;
 
     /// <summary>The longest key with its value at either revision, in bytes; 0 if only keys are read.</summary>
     public int LongestBytes { get; private set; }
@@ -97,6 +113,17 @@ public sealed class DiffPage
             return true;
         }
 
+        KeyVersion? present = newer.IsTombstone ? null : newer;
+        KeyVersion? from = _isBackwards ? present : older;
+        KeyVersion? to = _isBackwards ? older : present;
+        if (CountsOnly)
+        {
+            _counts.Created += from is null ? 1 : 0;
+            _counts.Deleted += to is null ? 1 : 0;
+            _counts.Changed += from is not null && to is not null ? 1 : 0;
+            return true;
+        }
+
         if (_skipped < _start.Skipped)
         {
             _skipped++;
@@ -119,6 +146,14 @@ public sealed class DiffPage
         _keyBytes += _keys[^1].Length;
         _valueBytes += olderBytes + newerBytes;
         LongestBytes = Math.Max(LongestBytes, Math.Max(olderBytes, newerBytes));
+        if ((_keysOnly ? 2 * _keyBytes : _valueBytes) <= MaxCopiedBytes)
+        {
+            _items.Add((Copy(from), Copy(to)));
+        }
+
         return true;
     }
+
+    private StoredItem? Copy(KeyVersion? version) =>
+        _keysOnly ? version?.AsSpan().WithoutValue().ToItem() : version?.ToItem();
 }

@@ -37,6 +37,9 @@ internal sealed class DiffScan(VersionStore store, KvRange range, ChangeId older
     /// </summary>
     internal ChangeId OldestRead { get; init; } = older;
 
+    /// <summary>True if the scan may also skip the keys that were neither created nor deleted.</summary>
+    internal bool SkipsUpdates { get; init; }
+
     /// <summary>True if a key exists at only one of the two revisions, or has different values.</summary>
     internal static bool Differs(KeyVersion? older, KeyVersion newer) =>
         older is not { } old
@@ -57,7 +60,17 @@ internal sealed class DiffScan(VersionStore store, KvRange range, ChangeId older
         IndexCursor at = index.Seek(_nextKey is null ? range.Start.Span : _nextKey).Normalized;
         for (long bytes = 0; at.HasSlot; maxKeys--)
         {
-            if (at.Leaf.IsUnchangedSince(_older))
+            if (SkipsUpdates && at.Leaf.HasSameKeysSince(_older))
+            {
+                if (at.Leaf.NextRecountedLeaf(_older) is not { } recounted)
+                {
+                    break;
+                }
+
+                // The leaf's first key may have earlier versions in a skipped leaf.
+                at = index.Seek(store[recounted.Slots[0].Address].Key).Normalized;
+            }
+            else if (at.Leaf.IsUnchangedSince(_older))
             {
                 if (at.Leaf.NextChangedLeaf(_older, direction: 1, orLive: false) is not { } changed)
                 {

@@ -64,6 +64,9 @@ internal abstract class IndexNode
     /// <summary>No slot in this subtree was added or superseded after this revision.</summary>
     internal long LastRevision { get; set; }
 
+    /// <summary>No slot in this subtree created or deleted its key after this revision.</summary>
+    internal long LastCountRevision { get; set; }
+
     /// <summary>The last leaf of this subtree.</summary>
     internal LeafNode LastLeaf => this is InnerNode inner ? inner.Children[^1].LastLeaf : (LeafNode)this;
 
@@ -76,6 +79,16 @@ internal abstract class IndexNode
     internal LeafNode? NextChangedLeaf(ChangeId since, int direction, bool orLive) =>
         Parent?.FindChangedLeaf(Parent.PositionOf(this) + direction, since, direction, orLive)
         ?? Parent?.NextChangedLeaf(since, direction, orLive);
+
+    /// <summary>
+    /// Finds the next leaf beyond this subtree in which a key was created or deleted since a point in history; null if
+    /// there is none. O(log n).
+    /// </summary>
+    internal LeafNode? NextRecountedLeaf(ChangeId since) =>
+        Parent?.FindRecountedLeaf(Parent.PositionOf(this) + 1, since) ?? Parent?.NextRecountedLeaf(since);
+
+    /// <summary>True if no slot in this subtree created or deleted its key after the given point in history.</summary>
+    internal bool HasSameKeysSince(ChangeId id) => !ChangeId.EndOf(LastCountRevision).IsAfter(id);
 
     /// <summary>True if no slot in this subtree was added or superseded after the given point in history.</summary>
     internal bool IsUnchangedSince(ChangeId id) => !ChangeId.EndOf(LastRevision).IsAfter(id);
@@ -228,6 +241,14 @@ internal sealed class InnerNode : IndexNode
         return null;
     }
 
+    /// <summary>Like <see cref="IndexNode.NextRecountedLeaf"/>, but searches the children from a position on.</summary>
+    internal LeafNode? FindRecountedLeaf(int position, ChangeId since) =>
+        Children
+            .Skip(position)
+            .Where(child => !child.HasSameKeysSince(since))
+            .Select(child => child is InnerNode inner ? inner.FindRecountedLeaf(0, since) : (LeafNode)child)
+            .FirstOrDefault(leaf => leaf is not null);
+
     /// <returns>The position of the nearest child with live keys, or -1.</returns>
     private int NextLiveChild(int position, int direction)
     {
@@ -247,6 +268,7 @@ internal sealed class InnerNode : IndexNode
             Versions += child.Versions;
             LiveKeys += child.LiveKeys;
             LastRevision = Math.Max(LastRevision, child.LastRevision);
+            LastCountRevision = Math.Max(LastCountRevision, child.LastCountRevision);
         }
     }
 }

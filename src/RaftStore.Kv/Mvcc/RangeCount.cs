@@ -67,7 +67,7 @@ internal sealed class RangeCount(VersionStore store, KvRange range, ChangeId asO
         }
 
         _nextEvent = store.FindEventAfter(asOf);
-        _changedKeys = new DiffScan(store, range, asOf, now) { Meter = meter };
+        _changedKeys = new DiffScan(store, range, asOf, now) { Meter = meter, SkipsUpdates = true };
     }
 
     private bool UndoKey(KeyVersion? older, KeyVersion newer)

@@ -171,12 +171,13 @@ internal sealed class VersionIndex(Arena arena)
     }
 
     /// <summary>Adds a slot at a position from <see cref="Seek"/> or <see cref="End"/>.</summary>
-    internal void Insert(IndexCursor at, IndexSlot slot, long revision)
+    /// <param name="createsOrDeletes">False if the version only replaces the value of its key.</param>
+    internal void Insert(IndexCursor at, IndexSlot slot, long revision, bool createsOrDeletes)
     {
         LeafNode leaf = at.Leaf;
         leaf.Splice(at.Position, 0, slot);
         AddHead(leaf, at.Position);
-        AddToCounts(leaf, versions: 1, slot.LiveCount, revision);
+        AddToCounts(leaf, versions: 1, slot.LiveCount, revision, createsOrDeletes ? revision : 0);
         Generation++;
         if (leaf.Count == IndexNode.Capacity)
         {
@@ -204,7 +205,7 @@ internal sealed class VersionIndex(Arena arena)
         _leaves++;
 
         // Count the new slots as the last leaf's, and then proceed as if that leaf had been split.
-        AddToCounts(last, leaf.Count, (int)leaf.LiveKeys, leaf.LastRevision);
+        AddToCounts(last, leaf.Count, (int)leaf.LiveKeys, leaf.LastRevision, leaf.LastCountRevision);
         AddSibling(last, leaf, SeparatorOf(last, leaf));
     }
 
@@ -267,7 +268,7 @@ internal sealed class VersionIndex(Arena arena)
         return low;
     }
 
-    private static void AddToCounts(IndexNode leaf, int versions, int liveKeys, long revision)
+    private static void AddToCounts(IndexNode leaf, int versions, int liveKeys, long revision, long countRevision = 0)
     {
         for (IndexNode? node = leaf; node is not null; node = node.Parent)
         {
@@ -275,6 +276,7 @@ internal sealed class VersionIndex(Arena arena)
             node.LiveKeys += liveKeys;
             node.Parent?.LiveChildren = null;
             node.LastRevision = Math.Max(node.LastRevision, revision);
+            node.LastCountRevision = Math.Max(node.LastCountRevision, countRevision);
         }
     }
 
@@ -319,6 +321,7 @@ internal sealed class VersionIndex(Arena arena)
             Previous = left,
             Next = left.Next,
             LastRevision = left.LastRevision,
+            LastCountRevision = left.LastCountRevision,
         };
         left.Next?.Previous = right;
         left.Next = right;
@@ -404,6 +407,7 @@ internal sealed class VersionIndex(Arena arena)
             case (LeafNode left, LeafNode right):
                 left.Splice(left.Count, 0, right.Slots);
                 left.LastRevision = Math.Max(left.LastRevision, right.LastRevision);
+                left.LastCountRevision = Math.Max(left.LastCountRevision, right.LastCountRevision);
                 break;
             case (InnerNode left, InnerNode right):
                 left.Separators.AddRange([parent.Separators[position], .. right.Separators]);

@@ -213,7 +213,8 @@ internal sealed class VersionStore : IDisposable
         Index.Insert(
             was.After,
             new IndexSlot(version.Address, stamp.IsTombstone ? VersionState.Deleted : VersionState.Live),
-            stamp.ModRevision
+            stamp.ModRevision,
+            createsOrDeletes: stamp.Version <= 1
         );
         if (isEvent)
         {

@@ -92,6 +92,7 @@ internal static class Parameters
         "must be a whole number above 0.",
         min: 1
     );
+    public static readonly Parameter<bool?> Values = Flag("values", "Adds the values of puts, up to 64 KiB each.");
     public static readonly Parameter<long?> Changes = Number(
         "changes",
         "The maximum number of changes to list for each revision.",

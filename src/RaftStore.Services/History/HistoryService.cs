@@ -25,7 +25,8 @@ internal sealed record ChangeLogQuery(
     int MaxRevisions,
     int MaxChanges,
     long MinDeletes,
-    string? Author = null
+    string? Author = null,
+    bool HasValues = false
 );
 
 /// <summary>A request for one page of a diff.</summary>
@@ -37,7 +38,8 @@ internal sealed record DiffQuery(
     Moment? To,
     int MaxKeys,
     bool KeysOnly,
-    DiffCursor? Cursor
+    DiffCursor? Cursor,
+    bool CountsOnly = false
 );
 
 /// <summary>A request to revert keys, or for the preview of that.</summary>
@@ -122,6 +124,7 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Loca
         {
             MinDeletes = query.MinDeletes,
             Author = query.Author,
+            HasValues = query.HasValues,
         };
         await RunAsync(call, page.Step);
         return (
@@ -161,7 +164,10 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Loca
 
         call.Audit?.Since = from;
         call.Audit?.Revision = to;
-        DiffPage page = new(read.Reader!, query.Range, (from, to), query.MaxKeys, query.KeysOnly, query.Cursor);
+        DiffPage page = new(read.Reader!, query.Range, (from, to), query.MaxKeys, query.KeysOnly, query.Cursor)
+        {
+            CountsOnly = query.CountsOnly,
+        };
         await RunAsync(call, page.Step);
         return (page, from, to, null);
     }
@@ -331,7 +337,11 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Loca
             change.Version,
             change.ValueBytes,
             change.Lease
-        ));
+        )
+        {
+            Value = change.Put?.Value,
+            CreateRevision = change.Put?.CreateRevision ?? 0,
+        });
         return new RevisionChanges(
             logged.Revision,
             author.Name,

@@ -17,7 +17,7 @@ namespace RaftStore.Kvctl.History;
 internal sealed class BackupRevert(Session session, KeyRange range) : IRevert
 {
     // These are set by PrepareAsync: the prefix's keys in the backup, how the cluster differed, and what to write.
-    private readonly DesiredState _backup = new(range, [], Prunes: true);
+    private readonly List<ImportChange> _backup = [];
     private readonly HashSet<ByteSequence> _leasedInBackup = [];
     private Comparison _previewed = new();
     private ImportPlan _plan = null!;
@@ -71,7 +71,12 @@ internal sealed class BackupRevert(Session session, KeyRange range) : IRevert
             cancellationToken
         );
         long revision = await Task.Run(() => Load(archive, catalog, to, cancellationToken), cancellationToken);
-        _previewed = await Comparison.ReadAsync(session.Client, _backup, withOldValues: true, cancellationToken);
+        _previewed = await Comparison.ReadAsync(
+            session.Client,
+            new(range, _backup, Prunes: true),
+            withOldValues: true,
+            cancellationToken
+        );
         if (isOwn && to.Time is { } time && revision == catalog.LastRevision && revision < _previewed.Revision)
         {
             // The backups end before the requested time, and the cluster has changed since. Nothing tells whether those
@@ -120,7 +125,12 @@ internal sealed class BackupRevert(Session session, KeyRange range) : IRevert
     {
         // The conditions of a transaction cover only its own keys. This covers the whole prefix, for as long as the
         // user took to answer.
-        Comparison now = await Comparison.ReadAsync(session.Client, _backup, withOldValues: false, cancellationToken);
+        Comparison now = await Comparison.ReadAsync(
+            session.Client,
+            new(range, _backup, Prunes: true),
+            withOldValues: false,
+            cancellationToken
+        );
         long? revision = null;
         if (now.Permanent == _previewed.Permanent)
         {
@@ -191,7 +201,7 @@ internal sealed class BackupRevert(Session session, KeyRange range) : IRevert
         KvRange keys = range.IsOneKey ? KvRange.Only(range.Start.Memory) : KvRange.Prefix(range.Start.Memory);
         foreach (StoredItem item in reader.Read(new Kv.RangeQuery(keys)).Items())
         {
-            _backup.Puts.Add(item.Key, item.Value.ToArray());
+            _backup.Add(new(item.Key, item.Value.ToArray()));
             if (item.Lease != 0)
             {
                 _leasedInBackup.Add(item.Key);
@@ -201,7 +211,7 @@ internal sealed class BackupRevert(Session session, KeyRange range) : IRevert
         if (!session.IsJson)
         {
             session.Note(
-                $"revision {reader.View.Revision} of cluster {catalog.Cluster} has {TextFormat.Count(_backup.Puts.Count, "key")} to compare"
+                $"revision {reader.View.Revision} of cluster {catalog.Cluster} has {TextFormat.Count(_backup.Count, "key")} to compare"
             );
         }
 

@@ -38,11 +38,16 @@ internal static class DiffCommand
             long first = await MomentOption.ResolveAsync(session, range, from.GetValue(session)!, cancellationToken);
             long last = await to.ResolveAsync(session, range, cancellationToken)
                 ?? (await session.Client.History.ResolveAsync(null, session.Consistency, cancellationToken)).Revision;
-            bool isSummary = summary.GetValue(session);
+            if (summary.GetValue(session))
+            {
+                await SummarizeAsync(session, range, first, last, cancellationToken);
+                return ExitCode.Ok;
+            }
+
             DiffOptions options = new()
             {
                 To = Moment.FromRevision(last),
-                KeysOnly = isSummary || keysOnly.GetValue(session),
+                KeysOnly = keysOnly.GetValue(session),
                 Consistency = session.Consistency,
             };
             IAsyncEnumerable<EntryDifference> differences = session.Client.History.DiffAsync(
@@ -51,11 +56,7 @@ internal static class DiffCommand
                 options,
                 cancellationToken
             );
-            if (isSummary)
-            {
-                await SummarizeAsync(session, differences, first, last);
-            }
-            else if (session.IsJson)
+            if (session.IsJson)
             {
                 await PrintJsonAsync(
                     session,
@@ -96,30 +97,18 @@ internal static class DiffCommand
 
     private static async Task SummarizeAsync(
         Session session,
-        IAsyncEnumerable<EntryDifference> differences,
+        KeyRange range,
         long from,
-        long to
+        long to,
+        CancellationToken cancellationToken
     )
     {
-        long created = 0;
-        long changed = 0;
-        long deleted = 0;
-        await foreach (EntryDifference difference in differences)
-        {
-            if (difference.Before is null)
-            {
-                created++;
-            }
-            else if (difference.After is null)
-            {
-                deleted++;
-            }
-            else
-            {
-                changed++;
-            }
-        }
-
+        (long created, long changed, long deleted) = await session.Client.CountDifferencesAsync(
+            range,
+            (from, to),
+            session.Consistency,
+            cancellationToken
+        );
         session.Print(
             new(from, to, created, changed, deleted),
             HistoryJson.Default.DiffSummaryOutput,

@@ -7,10 +7,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.History;
 
-/// <summary>
-/// The log of one key, with its values. Each version leads to the one before it, so this need not search the changes of
-/// the whole store, and it finds a value whose revision has been compacted.
-/// </summary>
+/// <summary>The log of one key, with its values. It also finds a value whose revision has been compacted.</summary>
 internal sealed class KeyHistory(Session session, ReadOnlyMemory<byte> key, bool withValues)
 {
     /// <summary>True if the listing ended because earlier revisions are compacted.</summary>
@@ -19,35 +16,59 @@ internal sealed class KeyHistory(Session session, ReadOnlyMemory<byte> key, bool
     /// <summary>Lists the versions between two revisions, newest first.</summary>
     /// <param name="since">Only later versions are listed; null for all.</param>
     /// <param name="until">Null for now.</param>
+    /// <param name="limit">The caller takes at most this many.</param>
     public async IAsyncEnumerable<LogLine> ListAsync(
         long? since,
         long? until,
+        long limit,
         [EnumeratorCancellation] CancellationToken cancellationToken
     )
     {
-        while (await ReadAsync(until, cancellationToken) is { } result)
+        LogOptions options = new()
         {
-            // The revision of the latest put or deletion; 0 if the key has neither.
-            long revision = result.Entry?.ModRevision ?? result.DeletedRevision ?? 0;
-            if (revision <= (since ?? 0))
+            Until = until is { } newest ? Moment.FromRevision(newest) : null,
+            WithValues = true,
+            PageSize = (int)Math.Min(limit, ListOptions.MaxPageSize),
+            Consistency = session.Consistency,
+        };
+        await foreach (
+            RevisionSummary logged in session.Client.History.LogAsync(KeyRange.Only(key), options, cancellationToken)
+        )
+        {
+            if (logged.Revision <= since)
             {
                 yield break;
             }
 
-            ChangeInfo? info = result.Entry is { } entry
-                ? entry.LastChange
-                : await FindDeletionAsync(revision, cancellationToken);
-            yield return new LogLine(
-                revision,
-                info,
-                session.IsJson ? ToJson(result.Entry, revision, info) : ToText(result.Entry, revision, info)
-            );
-            until = revision - 1;
+            until = logged.Revision;
+            StoreEntry? entry = logged.Changes[^1].Entry;
+            if (entry is null && logged.Changes[^1].Kind == KeyChangeKind.Put)
+            {
+                // The value is too long for the log.
+                entry = (await ReadAsync(until, cancellationToken))?.Entry;
+                if (entry is null)
+                {
+                    break;
+                }
+            }
+
+            yield return ToLine(entry, logged.Revision, logged.Info);
+            until--;
         }
 
-        // The loop ends here only if a read hit a compacted revision.
-        IsCompacted = true;
+        // The key may have had a value when the history began.
+        GetResult? rest = await ReadAsync(until, cancellationToken);
+        if (rest?.Entry is { } oldest && oldest.ModRevision > (since ?? 0))
+        {
+            yield return ToLine(oldest, oldest.ModRevision, oldest.LastChange);
+            rest = await ReadAsync(oldest.ModRevision - 1, cancellationToken);
+        }
+
+        IsCompacted = rest is null;
     }
+
+    private LogLine ToLine(StoreEntry? entry, long revision, ChangeInfo? info) =>
+        new(revision, info, session.IsJson ? ToJson(entry, revision, info) : ToText(entry, revision, info));
 
     private string ToText(StoreEntry? entry, long revision, ChangeInfo? info)
     {
@@ -76,29 +97,6 @@ internal sealed class KeyHistory(Session session, ReadOnlyMemory<byte> key, bool
             return await session.Client.ReadAsync(key, options, cancellationToken);
         }
         catch (RaftStoreException e) when (e.Status == 410 && revision is not null)
-        {
-            return null;
-        }
-    }
-
-    /// <summary>The time and the author of a deletion; null if it has just been compacted.</summary>
-    private async Task<ChangeInfo?> FindDeletionAsync(long revision, CancellationToken cancellationToken)
-    {
-        try
-        {
-            LogOptions options = new()
-            {
-                Since = Moment.FromRevision(revision - 1),
-                Until = Moment.FromRevision(revision),
-                Consistency = session.Consistency,
-            };
-            return (
-                await session
-                    .Client.History.LogAsync(KeyRange.Only(key), options, cancellationToken)
-                    .FirstOrDefaultAsync(cancellationToken)
-            )?.Info;
-        }
-        catch (RaftStoreException e) when (e.Status == 410)
         {
             return null;
         }

@@ -151,7 +151,12 @@ internal sealed class LogCommand
             string name = key.GetValue(session);
             KeyHistory history = new(session, Session.KeyBytes("key", name), withValues: !keysOnly.GetValue(session));
             Bounds bounds = await log.ResolveAsync(session, KeyRange.Only(name), cancellationToken);
-            IAsyncEnumerable<LogLine> lines = history.ListAsync(bounds.Since, bounds.Until, cancellationToken);
+            IAsyncEnumerable<LogLine> lines = history.ListAsync(
+                bounds.Since,
+                bounds.Until,
+                bounds.Limit,
+                cancellationToken
+            );
             long count = await PrintAsync(session, lines, bounds.Limit, "versions", () =>
                 $",\"compacted\":{(history.IsCompacted ? "true" : "false")}"
             );

@@ -124,21 +124,20 @@ internal static class ListCommand
         CancellationToken cancellationToken
     )
     {
+        using OutputBuffer output = new(session.Io);
         await foreach (ListPage page in session.Client.ListPagesAsync(range, options, cancellationToken))
         {
-            var text = new StringBuilder();
             foreach (StoreEntry item in page.Entries)
             {
-                text.Append(TerminalEscaper.Line(item.Key.Span));
+                output.WriteEscaped(item.Key.Span);
                 if (!options.KeysOnly)
                 {
-                    text.Append('\t').Append(TerminalEscaper.Line(item.Value.Span));
+                    output.Write("\t");
+                    output.WriteEscaped(item.Value.Span);
                 }
 
-                text.Append('\n');
+                output.Write("\n");
             }
-
-            session.Print(text.ToString());
         }
 
         return ExitCode.Ok;

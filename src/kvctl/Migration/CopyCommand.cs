@@ -38,12 +38,12 @@ internal static class CopyCommand
                 );
             }
 
-            Dictionary<ByteSequence, byte[]> puts = [];
+            List<ImportChange> puts = [];
             await foreach (
                 StoreEntry entry in ExportCommand.ListPermanentAsync(session, source, revision, cancellationToken)
             )
             {
-                puts.Add((byte[])[.. target, .. entry.Key.Span[source.Length..]], entry.Value.ToArray());
+                puts.Add(new((byte[])[.. target, .. entry.Key.Span[source.Length..]], entry.Value.ToArray()));
             }
 
             if (puts.Count == 0)

@@ -1,6 +1,5 @@
 using System.Runtime.CompilerServices;
 using RaftStore.Client;
-using RaftStore.Kvctl.Keys;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 using RaftStore.Storage.Files;
@@ -12,11 +11,6 @@ namespace RaftStore.Kvctl.Migration;
 /// </summary>
 internal static class ExportCommand
 {
-    /// <summary>
-    /// A longer value is written as base64, because its escapes could make a line too long to import.
-    /// </summary>
-    private const int MaxTextBytes = 3 << 20;
-
     public static Command Create()
     {
         var prefix = new OptionalArgument("PREFIX", "Export the keys that begin with this. Default: all, also for -.")
@@ -59,23 +53,24 @@ internal static class ExportCommand
             long keys = 0;
             ProgressTimer progress = new();
             long? revision = await at.ResolveAsync(session, KeyRange.Prefix(common), cancellationToken);
-            await foreach (StoreEntry item in ListPermanentAsync(session, common, revision, cancellationToken))
+            using (OutputBuffer output = new(session.Io))
             {
-                if (FileFormat.HasSettings(chosen))
+                await foreach (StoreEntry item in ListPermanentAsync(session, common, revision, cancellationToken))
                 {
-                    settings.Add(item);
-                }
-                else
-                {
-                    PairOutput pair =
-                        item.Value.Length > MaxTextBytes ? PairOutput.InBase64(item) : PairOutput.Of(item);
-                    session.Io.Write(Json.Line(pair, KeysJson.Default.PairOutput));
-                }
+                    if (FileFormat.HasSettings(chosen))
+                    {
+                        settings.Add(item);
+                    }
+                    else
+                    {
+                        output.WriteJsonLine(item, NdjsonFormat.Write);
+                    }
 
-                keys++;
-                if (progress.TryPass())
-                {
-                    session.Note($"exported {TextFormat.Count(keys, "key")} so far");
+                    keys++;
+                    if (progress.TryPass())
+                    {
+                        session.Note($"exported {TextFormat.Count(keys, "key")} so far");
+                    }
                 }
             }
 
@@ -101,18 +96,19 @@ internal static class ExportCommand
         ListOptions options = new() { Consistency = session.Consistency, Revision = revision };
         long leased = 0;
         await foreach (
-            StoreEntry item in session
-                .Client.ListPagesAsync(KeyRange.Prefix(prefix), options, cancellationToken)
-                .SelectMany(page => page.Entries)
+            ListPage page in session.Client.ListPagesAsync(KeyRange.Prefix(prefix), options, cancellationToken)
         )
         {
-            if (item.Lease == 0)
+            foreach (StoreEntry item in page.Entries)
             {
-                yield return item;
-            }
-            else
-            {
-                leased++;
+                if (item.Lease == 0)
+                {
+                    yield return item;
+                }
+                else
+                {
+                    leased++;
+                }
             }
         }
 

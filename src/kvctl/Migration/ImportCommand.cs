@@ -60,7 +60,9 @@ internal static class ImportCommand
             {
                 foreach (string path in session.Parsed.GetValue(files)!)
                 {
-                    read.Add(new(session, path, session.Parsed.GetValue(format) ?? FileFormat.Of(path)));
+                    read.Add(
+                        new(session, path, session.Parsed.GetValue(format) ?? FileFormat.Of(path), read.LastOrDefault())
+                    );
                     await read[^1].ReadAsync(folder, cancellationToken);
                 }
 
@@ -90,7 +92,7 @@ internal static class ImportCommand
         IEnumerable<ImportChange> puts = files.SelectMany(file => file.Puts);
         long count = files.Sum(file => file.Count);
         bool isBulkLoad = files is [{ Format: FileFormat.Ndjson }] && !CoversPrefix(session, options);
-        (KeyRange bounds, ByteSequence common) = FindBounds(puts);
+        (KeyRange bounds, ByteSequence common) = FindBounds([.. files.SelectMany(file => file.Bounds).Order()]);
         Release release = new(session, options, folder is [] ? common : folder, cancellationToken)
         {
             MayBatch = isBulkLoad,
@@ -109,20 +111,34 @@ internal static class ImportCommand
         }
 
         bool areSettings = files.Exists(file => FileFormat.HasSettings(file.Format));
-        Dictionary<ByteSequence, byte[]> merged = Merge(session, puts, areSettings);
-        if (prunes && (merged.Count == 0 || files.Exists(file => file is { Format: FileFormat.Ndjson, Count: 0 })))
+        bool isWholeFolder = CoversPrefix(session, options) || (folder is not [] && areSettings);
+        DesiredState desired = new(isWholeFolder ? KeyRange.Prefix(folder) : bounds, puts, prunes);
+
+        // An export is compared as it is read, so it need not fit into memory.
+        if (files is not [{ Format: FileFormat.Ndjson, IsSorted: true }])
         {
-            // This is what a pipe delivers if the program before it has failed.
+            Dictionary<ByteSequence, byte[]> merged = Merge(session, puts, areSettings);
+            desired = desired with
+            {
+                Puts = [.. merged.Select(put => new ImportChange(put.Key, put.Value)).OrderBy(put => put.Key)],
+
+                // A prune renames a setting that the store spells differently. Without it, the stored key gets the
+                // value.
+                Settings = areSettings && !prunes ? merged : null,
+            };
+        }
+
+        // A pipe delivers no keys if the program before it has failed. But {} says that a layer is empty on purpose.
+        ImportFile? empty = files.Find(file => file is { Count: 0, Format: not FileFormat.Json });
+        if (prunes && (empty is not null || !desired.Puts.Any()))
+        {
             throw new UsageException(
-                $"{files.MinBy(file => file.Count)!.What} has no keys, so --prune would delete the whole prefix. If you want that, use kvctl del --prefix"
+                $"{(empty ?? files.MinBy(file => file.Count))!.What} has no keys, so --prune would delete those that it should have. "
+                    + "Leave it out, or if you want that, use kvctl del --prefix"
             );
         }
 
-        // A prune renames a setting that the store spells differently. Without it, the stored key gets the value.
-        bool isWholeFolder = CoversPrefix(session, options) || (folder is not [] && areSettings);
-        return await release.RunAsync(
-            new(isWholeFolder ? KeyRange.Prefix(folder) : bounds, prunes ? new(merged) : merged, prunes)
-        );
+        return await release.RunAsync(desired);
     }
 
     /// <summary>Layers the files as .NET does: the last value counts, and a null unsets a setting.</summary>
@@ -160,24 +176,11 @@ internal static class ImportCommand
     }
 
     /// <returns>The range from the lowest key to the highest, and the folder that all keys have in common.</returns>
-    private static (KeyRange Range, ByteSequence Folder) FindBounds(IEnumerable<ImportChange> puts)
+    private static (KeyRange Range, ByteSequence Folder) FindBounds(ByteSequence[] sorted)
     {
         // Without keys, any one key will do.
-        ByteSequence low = puts.FirstOrDefault()?.Key ?? "-";
-        ByteSequence high = low;
-        foreach ((ByteSequence key, _) in puts)
-        {
-            if (key < low)
-            {
-                low = key;
-            }
-
-            if (key > high)
-            {
-                high = key;
-            }
-        }
-
+        ByteSequence low = sorted.FirstOrDefault("-");
+        ByteSequence high = sorted.LastOrDefault("-");
         ReadOnlySpan<byte> common = low.Span[..low.Span.CommonPrefixLength(high.Span)];
         return (KeyRange.Between(low, KeyRange.Only(high).End), low.Memory[..(common.LastIndexOf((byte)'/') + 1)]);
     }

@@ -7,8 +7,10 @@ namespace RaftStore.Kvctl.Migration;
 /// <summary>One input of <c>kvctl import</c>.</summary>
 /// <param name="path">The file or directory, or <c>-</c> for standard input.</param>
 /// <param name="format">One of the constants of <see cref="FileFormat"/>.</param>
-internal sealed class ImportFile(Session session, string path, string format) : IDisposable
+/// <param name="earlier">The previous input of the same import; null for none.</param>
+internal sealed class ImportFile(Session session, string path, string format, ImportFile? earlier) : IDisposable
 {
+    private readonly SettingList _settings = new(earlier?._settings);
     private FileStream? _input;
 
     public string Format => format;
@@ -24,6 +26,12 @@ internal sealed class ImportFile(Session session, string path, string format) : 
     /// <summary>The number of <see cref="Puts"/>.</summary>
     public long Count { get; private set; }
 
+    /// <summary>The lowest and the highest key of <see cref="Puts"/>; empty if there is none.</summary>
+    public ByteSequence[] Bounds { get; private set; } = [];
+
+    /// <summary>True if each key of <see cref="Puts"/> is higher than the one before it, as in an export.</summary>
+    public bool IsSorted { get; private set; } = true;
+
     /// <summary>Checks the file from beginning to end, and sets <see cref="Puts"/>.</summary>
     /// <param name="folder">The value of <c>--prefix</c> with a final separator; empty without that option.</param>
     /// <exception cref="UsageException">The file is malformed, or does not go with the prefix.</exception>
@@ -34,9 +42,9 @@ internal sealed class ImportFile(Session session, string path, string format) : 
         int longestKeyBytes = 0;
         ByteSequence keyOutsideFolder = default;
         ProgressTimer progress = new();
-        foreach (ByteSequence key in puts.Select(put => put.Key))
+        foreach ((ByteSequence key, _) in puts)
         {
-            Count++;
+            Include(key);
             if (key.Span.StartsWith(folder))
             {
                 keysInFolder++;
@@ -76,24 +84,44 @@ internal sealed class ImportFile(Session session, string path, string format) : 
             );
         }
 
-        Puts = puts.Select(put => put with { Key = (byte[])[.. folder, .. put.Key.Span] });
+        Puts = puts.Select(put => put with { Key = InFolder(put.Key) });
+        Bounds = Array.ConvertAll(Bounds, InFolder);
         if (!FileFormat.HasSettings(format) && keyOutsideFolder.Span.Contains((byte)'/'))
         {
             session.Note(
                 $"--prefix goes in front of whole keys such as '{TerminalEscaper.Line(keyOutsideFolder.Span)}'. To replace a prefix, use kvctl copy"
             );
         }
+
+        ByteSequence InFolder(ByteSequence key) => (byte[])[.. folder, .. key.Span];
     }
 
     public void Dispose() => _input?.Dispose();
 
+    private void Include(ByteSequence key)
+    {
+        Count++;
+        if (Bounds is not [var low, var high])
+        {
+            Bounds = [key, key];
+        }
+        else if (key > high)
+        {
+            Bounds[1] = key;
+        }
+        else
+        {
+            IsSorted = false;
+            Bounds[0] = key < low ? key : low;
+        }
+    }
+
     private async Task<IEnumerable<ImportChange>> ParseAsync(CancellationToken cancellationToken)
     {
-        SettingList settings = new();
         if (format == FileFormat.Dir)
         {
-            new DirectoryFormat(path, settings, session.Note).Read(path, section: "");
-            return settings.Items;
+            new DirectoryFormat(path, _settings, session.Note).Read(path, section: "");
+            return _settings.Items;
         }
 
         long maxBytes = FileFormat.MaxBytesOf(format);
@@ -102,7 +130,11 @@ internal sealed class ImportFile(Session session, string path, string format) : 
             session.Io.Input,
             () => TemporaryFile.Create(),
             cancellationToken,
-            maxBytes
+            maxBytes,
+            // ndjson has no limit, so a pipe that delivers something else must be refused before its end.
+            check: format == FileFormat.Ndjson
+                ? pipe => _ = NdjsonFormat.Read(pipe, What, cancellationToken).Count()
+                : null
         );
         if (_input.Length > maxBytes)
         {
@@ -116,16 +148,16 @@ internal sealed class ImportFile(Session session, string path, string format) : 
             case FileFormat.Consul:
                 return ConsulFormat.Read(new(_input, What), session.Note);
             case FileFormat.Json:
-                NestedJsonReader.Read(new(_input, What), settings);
+                NestedJsonReader.Read(new(_input, What), _settings);
                 break;
             case FileFormat.Yaml:
-                new YamlReader(new(_input, What), settings).Read();
+                new YamlReader(new(_input, What), _settings).Read();
                 break;
             default:
-                EnvFormat.Read(new(_input, What), settings);
+                EnvFormat.Read(new(_input, What), _settings);
                 break;
         }
 
-        return settings.Items;
+        return _settings.Items;
     }
 }

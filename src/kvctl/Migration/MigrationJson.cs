@@ -21,4 +21,5 @@ internal sealed record ImportChangeOutput(PairOutput? Before, PairOutput? After)
     DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull
 )]
 [JsonSerializable(typeof(ImportOutput))]
+[JsonSerializable(typeof(NdjsonFormat.Line))]
 internal sealed partial class MigrationJson : JsonSerializerContext;

@@ -49,7 +49,7 @@ internal sealed class Release(
             }
 
             Comparison found = await Comparison.ReadAsync(session.Client, desired, IsDryRun, cancellationToken);
-            ImportPlan plan = ImportPlan.Of(found.Changes, found.Unchanged.Count);
+            ImportPlan plan = ImportPlan.Of(found.Changes, found.UnchangedCount);
 
             // The same changes again mean that the conflict was on keys that stay as they are, such as heartbeats.
             bool isRepeated = attempt > 0 && attempted.SequenceEqual(SummaryOf(plan));
@@ -145,7 +145,7 @@ internal sealed class Release(
                 mustBeUnchanged: true
             )
             .IsAtomic
-            ? ImportPlan.Of(found.Changes, found.Unchanged.Count, mustBeUnchanged: true) with
+            ? ImportPlan.Of(found.Changes, found.UnchangedCount, mustBeUnchanged: true) with
             {
                 Kept = found.Unchanged,
             }

@@ -9,7 +9,8 @@ namespace RaftStore.Kvctl.Migration;
 /// Collects the settings of one file or directory, whatever its format, under keys without a prefix. A fault is an
 /// <see cref="InvalidDataException"/>, whose message ends a sentence that the format's reader begins with the position.
 /// </summary>
-internal sealed class SettingList
+/// <param name="earlier">The list of the previous input, with which this one shares the limits; null for none.</param>
+internal sealed class SettingList(SettingList? earlier)
 {
     /// <summary>The deepest nesting that .NET's configuration reads.</summary>
     public const int MaxDepth = 64;
@@ -29,7 +30,8 @@ internal sealed class SettingList
     );
 
     private readonly HashSet<ByteSequence> _keys = new(SameSetting);
-    private long _bytes;
+    private int _count = earlier?._count ?? 0;
+    private long _bytes = earlier?._bytes ?? 0;
 
     /// <summary>In the file's order. A null value unsets what an earlier file has set.</summary>
     public List<ImportChange> Items { get; } = [];
@@ -58,12 +60,13 @@ internal sealed class SettingList
     {
         ImportChange setting = new(key, value);
         _bytes += setting.Key.Length + (value?.Length ?? 0);
+        _count++;
         if (setting.Fault is { } fault)
         {
             throw new InvalidDataException(fault);
         }
 
-        if (Items.Count == MaxCount || _bytes > MaxBytes)
+        if (_count > MaxCount || _bytes > MaxBytes)
         {
             throw TooLarge();
         }
@@ -80,7 +83,7 @@ internal sealed class SettingList
 
     public static InvalidDataException TooLarge() =>
         new(
-            $"passes the limit of {MaxCount} settings and {MaxBytes >> 20} MiB of keys and values; split it, or convert it to ndjson"
+            $"passes the limit of {MaxCount} settings and {MaxBytes >> 20} MiB of keys and values for one import; split it, or convert it to ndjson"
         );
 
     /// <summary>

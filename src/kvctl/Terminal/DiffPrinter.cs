@@ -24,28 +24,27 @@ internal static class DiffPrinter
     /// <summary>Prints the diff of one key to standard output.</summary>
     /// <param name="before">Null if the key did not exist.</param>
     /// <param name="after">Null if the key no longer exists.</param>
-    public static void Print(CommandIo io, ReadOnlySpan<byte> key, byte[]? before, byte[]? after)
-    {
-        string name = TerminalEscaper.Line(key);
-        io.Write(
-            $"--- {(before is null ? Absent : name)}\n+++ {(after is null ? Absent : name)}\n{Body(before, after)}"
-        );
-    }
+    public static void Print(CommandIo io, ReadOnlySpan<byte> key, byte[]? before, byte[]? after) =>
+        io.Write(Format(key, before, after));
 
     /// <summary>Prints a unified diff, or one line for each key.</summary>
     public static async Task PrintAsync(CommandIo io, IAsyncEnumerable<EntryDifference> differences, bool withValues)
     {
+        using OutputBuffer output = new(io);
         await foreach (EntryDifference difference in differences)
         {
-            if (withValues)
-            {
-                Print(io, difference.Key.Span, difference.Before?.Value.ToArray(), difference.After?.Value.ToArray());
-            }
-            else
-            {
-                io.Write($"{KindOf(difference)}\t{TerminalEscaper.Line(difference.Key.Span)}\n");
-            }
+            output.Write(
+                withValues
+                    ? Format(difference.Key.Span, difference.Before?.Value.ToArray(), difference.After?.Value.ToArray())
+                    : $"{KindOf(difference)}\t{TerminalEscaper.Line(difference.Key.Span)}\n"
+            );
         }
+    }
+
+    private static string Format(ReadOnlySpan<byte> key, byte[]? before, byte[]? after)
+    {
+        string name = TerminalEscaper.Line(key);
+        return $"--- {(before is null ? Absent : name)}\n+++ {(after is null ? Absent : name)}\n{Body(before, after)}";
     }
 
     private static string KindOf(EntryDifference difference)
@@ -106,8 +105,19 @@ internal static class DiffPrinter
         return before[start..^end].Count((byte)'\n') + after[start..^end].Count((byte)'\n');
     }
 
+    private static bool IsOneLine(byte[]? value) =>
+        value is null || (value is not [] && TerminalEscaper.IsPlain(value));
+
     private static string Hunks(byte[]? before, byte[]? after)
     {
+        // Most values are one line, and comparing lines would take most of the time of a long diff.
+        if (IsOneLine(before) && IsOneLine(after) && !before.SequenceEqual(after))
+        {
+            string removed = before is null ? "" : $"-{Encoding.ASCII.GetString(before)}\n";
+            string added = after is null ? "" : $"+{Encoding.ASCII.GetString(after)}\n";
+            return $"@@ -{(before is null ? "0,0" : "1,1")} +{(after is null ? "0,0" : "1,1")} @@\n{removed}{added}";
+        }
+
         // Most values lack a final line break, so the diff does not mark that. Cut the line break if every value that
         // exists ends in one. If only one of two values has it, it shows as an empty last line.
         int cut = before is null or [_, .., (byte)'\n'] && after is null or [_, .., (byte)'\n'] ? 1 : 0;

@@ -7,7 +7,7 @@ namespace RaftStore.Kvctl.Terminal;
 /// <summary>Writes JSON without reflection.</summary>
 internal static class Json
 {
-    private static readonly JsonWriterOptions Options = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
+    public static readonly JsonWriterOptions Options = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
     /// <summary>Writes one JSON object on one line, for shapes whose names are not fixed.</summary>
     public static string Write(Action<Utf8JsonWriter> members)

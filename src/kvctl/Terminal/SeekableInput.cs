@@ -1,3 +1,4 @@
+using RaftStore.Contracts;
 using RaftStore.Storage.Files;
 
 namespace RaftStore.Kvctl.Terminal;
@@ -12,18 +13,20 @@ internal static class SeekableInput
     /// <param name="path">The file, or <c>-</c> for standard input.</param>
     /// <param name="createTemporary">Creates the file for a copy.</param>
     /// <param name="maxBytes">A copy ends as soon as it is longer than this.</param>
+    /// <param name="check">Reads a pipe while it is copied, and throws if its content is wrong.</param>
     /// <exception cref="UsageException">The file cannot be read, or cannot be copied.</exception>
     public static async Task<FileStream> OpenAsync(
         string path,
         Stream standardInput,
         Func<FileStream> createTemporary,
         CancellationToken cancellationToken,
-        long maxBytes = long.MaxValue
+        long maxBytes = long.MaxValue,
+        Action<Stream>? check = null
     )
     {
         if (StandardStreams.IsInput(path))
         {
-            return await CopyAsync(standardInput, createTemporary, maxBytes, cancellationToken);
+            return await CopyAsync(standardInput, createTemporary, maxBytes, check, cancellationToken);
         }
 
         // Opening a pipe waits for its writer.
@@ -35,7 +38,7 @@ internal static class SeekableInput
 
         await using (file)
         {
-            return await CopyAsync(new InterruptibleInput(file), createTemporary, maxBytes, cancellationToken);
+            return await CopyAsync(new InterruptibleInput(file), createTemporary, maxBytes, check, cancellationToken);
         }
     }
 
@@ -43,6 +46,7 @@ internal static class SeekableInput
         Stream input,
         Func<FileStream> createTemporary,
         long maxBytes,
+        Action<Stream>? check,
         CancellationToken cancellationToken
     )
     {
@@ -51,6 +55,11 @@ internal static class SeekableInput
         {
             FileStream copy = createTemporary();
             unfinished = copy;
+            if (check is not null)
+            {
+                await Task.Run(() => check(new TeeStream(input, copy)), cancellationToken).WaitAsync(cancellationToken);
+            }
+
             byte[] buffer = new byte[64 << 10];
             while (copy.Position <= maxBytes && await input.ReadAsync(buffer, cancellationToken) is > 0 and var count)
             {
@@ -82,6 +91,17 @@ internal static class SeekableInput
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
         {
             throw new UsageException($"FILE '{path}' cannot be read: {FileErrors.Of(path, e)}");
+        }
+    }
+
+    /// <summary>Copies all that is read.</summary>
+    private sealed class TeeStream(Stream input, Stream copy) : SequentialStream(FileAccess.Read)
+    {
+        public override int Read(Span<byte> buffer)
+        {
+            int count = input.Read(buffer);
+            copy.Write(buffer[..count]);
+            return count;
         }
     }
 }

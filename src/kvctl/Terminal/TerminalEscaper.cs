@@ -22,10 +22,14 @@ internal static class TerminalEscaper
     /// <summary>Escapes text for output with one item per line.</summary>
     public static string Line(string text) => Write(Encoding.UTF8.GetBytes(text), keepsLines: false);
 
+    /// <summary>True for printable ASCII that needs no escapes.</summary>
+    public static bool IsPlain(ReadOnlySpan<byte> bytes) =>
+        !bytes.ContainsAnyExceptInRange((byte)' ', (byte)'~') && !bytes.Contains((byte)'\\');
+
     private static string Write(ReadOnlySpan<byte> bytes, bool keepsLines)
     {
         // Most keys need no escapes, and decoding each of their characters would slow a long list.
-        if (!bytes.ContainsAnyExceptInRange((byte)' ', (byte)'~') && !bytes.Contains((byte)'\\'))
+        if (IsPlain(bytes))
         {
             return Encoding.ASCII.GetString(bytes);
         }

@@ -81,7 +81,8 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
                 (int?)Limit.Of(target) ?? DefaultRevisions,
                 (int?)Changes.Of(target) ?? DefaultChanges,
                 MinDeletes.Of(target) ?? 0,
-                Parameters.Author.Of(target) is { } name ? System.Text.Encoding.UTF8.GetString(name) : null
+                Parameters.Author.Of(target) is { } name ? System.Text.Encoding.UTF8.GetString(name) : null,
+                Values.IsSet(target)
             );
             return Respond(context, await history.ListAsync(context.ScanCall(), read, query), read.View!.Revision);
         });
@@ -103,13 +104,25 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
                 To.Of(target),
                 (int?)Limit.Of(target) ?? MaxLimit,
                 KeysOnly.IsSet(target),
-                cursor
+                cursor,
+                CountOnly.IsSet(target)
             );
+            if (!query.CountsOnly && await context.HoldResponseAsync(DiffPage.MaxCopiedBytes) is { } noMemory)
+            {
+                return noMemory;
+            }
+
             (DiffPage? page, long from, long to, Problem? problem) = await history.DiffAsync(
                 context.ScanCall(),
                 read,
                 query
             );
+            if (page is { CountsOnly: true, Counts: var (created, changed, deleted) })
+            {
+                DiffResponse totals = new(from, to, []) { Counts = new(created, changed, deleted) };
+                return common.WriteJson(context.Response, totals, read.View!.Revision);
+            }
+
             if (problem is null && page!.LongestBytes > ResponseMemory.ChunkBytes)
             {
                 problem = await context.HoldResponseAsync(page.LongestBytes);
@@ -220,7 +233,7 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
     private Problem? Respond<T>(HttpContext context, (T? Body, Problem? Problem) outcome, long? revision)
         where T : class => outcome.Problem ?? common.WriteJson(context.Response, outcome.Body!, revision);
 
-    /// <summary>Writes a <see cref="DiffResponse"/>, with one value in memory at a time.</summary>
+    /// <summary>Writes a <see cref="DiffResponse"/>, with one long value in memory at a time.</summary>
     private async ValueTask WriteDiffAsync(
         HttpResponse response,
         RequestTarget target,
@@ -248,25 +261,39 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
                 )
             )
         );
-        if (await response.WriteListAsync(page.Keys.ToAsyncEnumerable(), WriteKeyAsync))
+        if (await response.WriteListAsync(AsyncEnumerable.Range(0, page.Keys.Count), WriteKeyAsync))
         {
             writer.Write("}"u8);
         }
 
-        async ValueTask<bool> WriteKeyAsync(byte[] key)
+        async ValueTask<bool> WriteKeyAsync(int index)
         {
-            int maxValueBytes = keysOnly ? 0 : int.MaxValue;
-            bool hasBefore = reader.TryGet(key, revisions.From, maxValueBytes, out StoredItem item, out _, out _);
+            bool isCopied = index < page.Items.Count;
+            StoredItem? item = isCopied ? page.Items[index].From : Read(index, revisions.From);
+            bool hasBefore = item is not null;
             writer.Write(hasBefore ? "{\"before\":"u8 : "{"u8);
-            bool isOpen = !hasBefore || await writer.WriteItemAsync(item, keysOnly, utf8);
-            if (isOpen && reader.TryGet(key, revisions.To, maxValueBytes, out item, out _, out _))
+            if (item is not null && !await writer.WriteItemAsync(item.Value, keysOnly, utf8))
+            {
+                return false;
+            }
+
+            item = isCopied ? page.Items[index].To : Read(index, revisions.To);
+            if (item is not null)
             {
                 writer.Write(hasBefore ? ",\"after\":"u8 : "\"after\":"u8);
-                isOpen = await writer.WriteItemAsync(item, keysOnly, utf8);
+                if (!await writer.WriteItemAsync(item.Value, keysOnly, utf8))
+                {
+                    return false;
+                }
             }
 
             writer.Write("}"u8);
-            return isOpen;
+            return true;
         }
+
+        StoredItem? Read(int index, long revision) =>
+            reader.TryGet(page.Keys[index], revision, keysOnly ? 0 : int.MaxValue, out StoredItem item, out _, out _)
+                ? item
+                : null;
     }
 }

@@ -83,9 +83,6 @@ internal sealed class InspectionEndpoints(
             // The caller may ask for revision 0, the empty store. To a RangeQuery, 0 means the latest revision. So read
             // revision 1, at which the store is also empty.
             long revision = Math.Max(read.Revision, 1);
-            long keys = await reader
-                .Read(new Kv.RangeQuery(KeyQuery.RangeOf(request.Target)) { Revision = revision })
-                .CountAsync(context.NextTimeSlice);
             (List<PrefixNode> entries, byte[]? next) = await KeyTreeService.ListAsync(
                 reader,
                 revision,
@@ -94,6 +91,12 @@ internal sealed class InspectionEndpoints(
                 LimitOf(request),
                 context.NextTimeSlice
             );
+            long keys =
+                cursor is null && next is null
+                    ? entries.Sum(entry => entry.Keys)
+                    : await reader
+                        .Read(new Kv.RangeQuery(KeyQuery.RangeOf(request.Target)) { Revision = revision })
+                        .CountAsync(context.NextTimeSlice);
             PrefixPage page = new(
                 read.Revision,
                 keys,

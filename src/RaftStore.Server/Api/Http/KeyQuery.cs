@@ -54,11 +54,11 @@ internal sealed record KeyQuery(string Purpose, Parameter[] Rows)
     );
     public static readonly KeyQuery Log = new(
         "a list of changes",
-        [Key, Prefix, Start, End, Since, Until, Limit, Changes, MinDeletes, Parameters.Author, .. Freshness]
+        [Key, Prefix, Start, End, Since, Until, Limit, Changes, Values, MinDeletes, Parameters.Author, .. Freshness]
     );
     public static readonly KeyQuery Diff = new(
         "a diff",
-        [Key, Prefix, Start, End, From, To, Limit, Cursor, KeysOnly, Parameters.Encoding, .. Freshness]
+        [Key, Prefix, Start, End, From, To, Limit, Cursor, KeysOnly, CountOnly, Parameters.Encoding, .. Freshness]
     );
     public static readonly KeyQuery Preview = new("the preview of a revert", [Key, Prefix, To, Undo]);
     public static readonly KeyQuery Revert = new("a revert", [Key, Prefix]);

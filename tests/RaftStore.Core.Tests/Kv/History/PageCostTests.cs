@@ -1,5 +1,6 @@
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.History;
+using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.Reads;
 using RaftStore.Kv.Store;
 using RaftStore.Kv.Tests.Support;
@@ -97,6 +98,45 @@ public sealed class PageCostTests
         // A scan of all keys would take 157 steps.
         Assert.InRange(CountSteps(page.Step), 1, 3);
         Assert.Equal(Bytes.Numbered("key", 20_000), Assert.Single(page.Keys));
+    }
+
+    [Fact]
+    public void Count_OfThePastAfterManyUpdates_TakesOneTimeSlice()
+    {
+        using KvStore store = Fill([.. Enumerable.Range(0, 40_000), .. Enumerable.Range(0, 40_001)]);
+        using KvReader reader = store.OpenReader()!;
+
+        Assert.True(reader.Read(new RangeQuery(Everything) { Revision = 40_001 }).TryCount(out long count));
+        Assert.Equal(40_000, count);
+    }
+
+    [Fact]
+    public void Count_OfThePastAmongRareCreationsAndDeletions_MatchesTheListing()
+    {
+        Random random = new(1);
+        using KvStore store = Fill(Enumerable.Range(0, 3000));
+        for (int index = 3001; index <= 40_000; index++)
+        {
+            // A few hot keys have versions in several leaves.
+            byte[] key = Bytes.Numbered("key", random.Next(2) == 0 ? random.Next(10) * 300 : random.Next(3010));
+            store.Apply(
+                index,
+                clusterTimeMs: 0,
+                random.Next(1000) == 0 ? DeleteCommand.Encode(key) : PutCommand.Encode(key, "v"u8)
+            );
+        }
+
+        store.Publish();
+        using KvReader reader = store.OpenReader()!;
+        for (int i = 0; i < 200; i++)
+        {
+            KvRange range = KvRange.From(Bytes.Numbered("key", random.Next(3000)));
+            RangeQuery query = new(range) { Revision = random.NextInt64(1, reader.View.Revision) };
+            RangeCursor cursor = reader.Read(query);
+            long count = 0;
+            CountSteps(() => !cursor.TryCount(out count));
+            Assert.Equal(reader.Read(query).Items().Count(), count);
+        }
     }
 
     private static KvStore Fill(IEnumerable<int> keys)

@@ -30,6 +30,27 @@ public sealed class FileImportTests(ImportStore store) : IClassFixture<ImportSto
 
     private readonly string _prefix = $"{Guid.NewGuid():N}/";
 
+    // A sorted file is merged with the listing, and any other is sorted first.
+    [Theory]
+    [InlineData("a c d f g")]
+    [InlineData("g a f d c")]
+    public async Task Import_NdjsonInAnyOrder_FindsEveryDifference(string names)
+    {
+        foreach (string name in "b c d e f".Split(' '))
+        {
+            await store.Client.PutAsync(_prefix + name, name == "d" ? "old" : "1");
+        }
+
+        string file = string.Concat(
+            names.Split(' ').Select(name => $$"""{"key":"{{name}}","value":"1","encoding":"utf8"}""" + "\n")
+        );
+        Shell.Ran ran = await store.ImportAsync(file, "ndjson", "--prefix", _prefix, "--prune");
+
+        ran.AssertOk();
+        Assert.Contains("imported 3 keys, deleted 2, 2 unchanged", ran.Text);
+        Assert.Equal(["a=1", "c=1", "d=1", "f=1", "g=1"], await store.ListAsync(_prefix));
+    }
+
     [Fact]
     public async Task Import_AppSettings_GivesTheValuesOfMicrosoftsProvider()
     {

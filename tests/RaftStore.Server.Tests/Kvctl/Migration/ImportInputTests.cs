@@ -48,12 +48,57 @@ public sealed class ImportInputTests
     [Theory]
     [InlineData(Line, "- --prune", "--prune needs a --prefix")]
     [InlineData(Line, "- --if-revision 5", "--if-revision needs a --prefix")]
-    [InlineData("", "- --prune --prefix a/", "has no keys, so --prune would delete the whole prefix")]
+    [InlineData("", "- --prune --prefix a/", "has no keys, so --prune would delete")]
     [InlineData("{}", "- --prune --prefix a/ --format json", "has no keys")]
     [InlineData(Line + "{\"key\":\"Yg==\",\"value\":\"\"}", "- --prefix a/", "begin with --prefix, but 'b' does not")]
     [InlineData(Line, "- --format toml", "toml")]
     public Task Import_DangerousOptions_SendsNothing(string file, string args, string message) =>
         AssertRefusedAsync(file, args.Split(' '), message);
+
+    [Theory]
+    [InlineData("empty.yaml")]
+    [InlineData("empty.env")]
+    public async Task Import_PruneWithALayerOfComments_SendsNothing(string name)
+    {
+        using TempDirectory directory = new();
+        await File.WriteAllTextAsync(directory.PathOf("base.json"), """{"a":1}""");
+        await File.WriteAllTextAsync(directory.PathOf(name), "# Generated. Do not edit.\n");
+
+        await AssertRefusedAsync(
+            "",
+            [directory.PathOf("base.json"), directory.PathOf(name), "--prefix", "a/", "--prune"],
+            $"{name}' has no keys"
+        );
+    }
+
+    [Fact]
+    public async Task Import_FilesThatPassTheLimitTogether_SendsNothing()
+    {
+        using TempDirectory directory = new();
+        string file = directory.PathOf("large.json");
+        await File.WriteAllTextAsync(file, $$"""{"a":"{{new string('x', 12 << 20)}}"}""");
+
+        await AssertRefusedAsync("", [file, file, file], "for one import");
+    }
+
+    [Fact]
+    public async Task Import_EndlessPipeOfOtherText_IsRefusedAtItsFirstLine()
+    {
+        StringWriter error = new();
+
+        int code = await CommandRunner.RunAsync(
+            ["import", "-"],
+            new CommandIo
+            {
+                Input = new Yes(),
+                Output = Stream.Null,
+                Error = error,
+            }
+        );
+
+        Assert.Equal(2, code);
+        Assert.Contains("line 1 of standard input is not a JSON object", error.ToString());
+    }
 
     [Fact]
     public async Task Import_KeyGetsALeaseAfterTheComparison_ExitsWith3()
@@ -128,4 +173,18 @@ public sealed class ImportInputTests
 
     private static Task<Shell.Ran> ImportAsync(ScriptedServer server, byte[] input, params string[] args) =>
         Shell.RunAsync(["import", .. args, "--endpoints", server.Endpoint.ToString(), "--timeout", "80s"], input);
+
+    /// <summary>The output of the program <c>yes</c>. It fails the test instead of filling the disk.</summary>
+    private sealed class Yes() : Contracts.SequentialStream(FileAccess.Read)
+    {
+        private long _bytes;
+
+        public override int Read(Span<byte> buffer)
+        {
+            _bytes += 2;
+            Assert.InRange(_bytes, 0, 1 << 20);
+            "y\n"u8.CopyTo(buffer);
+            return 2;
+        }
+    }
 }
