@@ -304,7 +304,11 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
             if (_loaded.Task.IsCompleted)
             {
                 // Keys that come and go must not pile up while a reload callback is stuck.
-                _changed = isFirst || _changed?.Count > view.Count ? null : _changed;
+                if (isFirst || _changed?.Count > view.Count)
+                {
+                    _changed = null;
+                }
+
                 _changed?.UnionWith(view.Changes.Select(change => change.Entry.Key));
                 _unapplied.Writer.TryWrite(true);
                 return;

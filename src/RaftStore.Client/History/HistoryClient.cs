@@ -99,27 +99,22 @@ internal sealed class HistoryClient(ClientContext context, RequestRunner runner,
     {
         ArgumentNullException.ThrowIfNull(from);
         options ??= new DiffOptions();
-        Task<DiffPage>? reading = ReadAsync(ToAbsolute(from), ToAbsolute(options.To), cursor: null, newest: 0);
+        Task<ApiResponse>? reading = ReadAsync(ToAbsolute(from), ToAbsolute(options.To), cursor: null, newest: 0);
         try
         {
             while (reading is not null)
             {
-                DiffPage page = await reading.ConfigureAwait(false);
+                ApiResponse response = await reading.ConfigureAwait(false);
 
-                // The node finds the next page while the caller handles this one.
-                reading = page.Cursor is null
-                    ? null
-                    : ReadAsync(
-                        Moment.FromRevision(page.From),
-                        Moment.FromRevision(page.To),
-                        page.Cursor,
-                        Math.Max(page.From, page.To)
-                    );
-                foreach (DiffPage.Pair pair in page.Changes)
+                // The node finds the next page while this one is parsed and handled.
+                reading = DiffPage.FindNext(response) is var (start, end, cursor)
+                    ? ReadAsync(Moment.FromRevision(start), Moment.FromRevision(end), cursor, Math.Max(start, end))
+                    : null;
+                foreach (DiffPage.Pair pair in response.Read(DiffJson.Default.DiffPage).Changes)
                 {
                     yield return new EntryDifference
                     {
-                        Key = (pair.Before ?? pair.After)!.Key,
+                        Key = (pair?.Before ?? pair?.After ?? throw response.Malformed("a difference has no item")).Key,
                         Before = pair.Before,
                         After = pair.After,
                     };
@@ -132,7 +127,7 @@ internal sealed class HistoryClient(ClientContext context, RequestRunner runner,
             _ = reading is null ? null : ClientRuntime.After(reading, static ended => ended.Exception);
         }
 
-        async Task<DiffPage> ReadAsync(Moment? start, Moment? end, string? cursor, long newest)
+        async Task<ApiResponse> ReadAsync(Moment? start, Moment? end, string? cursor, long newest)
         {
             RequestTarget target = RequestTarget
                 .Of("/v1/diff", range)
@@ -145,12 +140,7 @@ internal sealed class HistoryClient(ClientContext context, RequestRunner runner,
                 target = target.Add("cursor", Uri.EscapeDataString(cursor));
             }
 
-            ApiResponse response = await GetAsync("diff", target, options.Consistency, newest, cancellationToken)
-                .ConfigureAwait(false);
-            DiffPage page = response.Read(DiffJson.Default.DiffPage);
-            return Array.Exists(page.Changes, pair => pair is null or { Before: null, After: null })
-                ? throw response.Malformed("a difference has no item")
-                : page;
+            return await GetAsync("diff", target, options.Consistency, newest, cancellationToken).ConfigureAwait(false);
         }
     }
 

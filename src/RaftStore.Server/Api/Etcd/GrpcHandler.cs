@@ -1,5 +1,6 @@
 using Grpc.Core;
 using Microsoft.AspNetCore.Http.Features;
+using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 using RaftStore.Etcd;
 using RaftStore.Server.Requests;
 using RaftStore.Server.Responses;
@@ -98,6 +99,12 @@ internal sealed class GrpcHandler(
         if (!TryBegin(context, request))
         {
             return;
+        }
+
+        // Kestrel closes a connection whose request arrives too slowly, but a stream's client may stay silent.
+        if (isDuplex && context.Features.Get<IHttpMinRequestBodyDataRateFeature>() is { } rate)
+        {
+            rate.MinDataRate = null;
         }
 
         CancellationToken aborted = context.RequestAborted;

@@ -11,21 +11,19 @@ public sealed class DiffCommandTests
     [Theory]
     [InlineData(
         "--to=9",
+        "",
         "--- /dev/null\n+++ a\n@@ -0,0 +1,1 @@\n+1\n--- b\n+++ b\n@@ -1,1 +1,1 @@\n-1\n+2\n--- c\n+++ /dev/null\n@@ -1,1 +0,0 @@\n-3\n"
     )]
-    [InlineData("--keys-only", "created\ta\nchanged\tb\ndeleted\tc\n")]
-    [InlineData("--summary", "from revision 4 to 9: 1 created, 1 changed, 1 deleted\n")]
-    public async Task Diff_Text_ShowsCreatedChangedAndDeletedKeys(string option, string expected)
+    [InlineData("--keys-only", "&keys_only=true", "created\ta\nchanged\tb\ndeleted\tc\n")]
+    [InlineData("--summary", "&count_only=true", "from revision 4 to 9: 1 created, 1 changed, 1 deleted\n")]
+    public async Task Diff_Text_ShowsCreatedChangedAndDeletedKeys(string option, string query, string expected)
     {
         using ScriptedServer server = Serve();
 
         Shell.Ran ran = await Shell.RunAsync(server, "diff", "--from", "4", option);
 
         ran.AssertExit(0, expected);
-        Assert.Equal(
-            "/v1/diff?from=4&to=9&limit=1000" + (option == "--to=9" ? "" : "&keys_only=true"),
-            server.Requests[^1].Target
-        );
+        Assert.Equal("/v1/diff?from=4&to=9&limit=1000" + query, server.Requests[^1].Target);
     }
 
     [Fact]
@@ -52,6 +50,9 @@ public sealed class DiffCommandTests
                         9,
                         [new(After: Item("a", "1")), new(Item("b", "1"), Item("b", "2")), new(Item("c", "3"))]
                     )
+                    {
+                        Counts = new(1, 1, 1),
+                    }
                 )
         );
 }

@@ -1,4 +1,6 @@
 using System.Globalization;
+using System.Text;
+using RaftStore.Contracts;
 using RaftStore.Kvctl.Tests.Fakes;
 
 namespace RaftStore.Kvctl.Tests.Keys;
@@ -20,17 +22,7 @@ public sealed class HistoryCommandTests
         Shell.Ran ran = await Shell.RunAsync(server, "history", "k");
 
         ran.AssertExit(0, Three + Deleted + Two + "2\t2\tone\tunknown\tunknown\n", "");
-        Assert.Equal(
-            [
-                "/v1/kv/k",
-                "/v1/kv/k?revision=7",
-                "/v1/changes?key=k&since=4&until=5",
-                "/v1/kv/k?revision=4",
-                "/v1/kv/k?revision=2",
-                "/v1/kv/k?revision=1",
-            ],
-            server.Requests.Select(request => request.Target.Split("&limit")[0])
-        );
+        Assert.Equal(["/v1/changes", "/v1/kv/k"], server.Requests.Select(request => request.Target.Split('?')[0]));
     }
 
     [Fact]
@@ -42,7 +34,7 @@ public sealed class HistoryCommandTests
 
         ran.AssertExit(0, Three + Deleted + Two);
         Assert.Contains("compacted", ran.Error);
-        Assert.Equal("/v1/kv/k?consistency=stale&revision=7", server.Requests[1].Target);
+        Assert.Equal("/v1/kv/k?consistency=stale&revision=4", server.Requests[1].Target);
     }
 
     [Fact]
@@ -52,7 +44,7 @@ public sealed class HistoryCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(server, "history", "k", "--limit", "2");
 
-        Assert.Equal((0, Three + Deleted, 3), (ran.Code, ran.Text, server.Requests.Count));
+        Assert.Equal((0, Three + Deleted, 1), (ran.Code, ran.Text, server.Requests.Count));
     }
 
     [Fact]
@@ -74,7 +66,11 @@ public sealed class HistoryCommandTests
     [Fact]
     public async Task History_KeyNeverExisted_ExitsWith1()
     {
-        using var server = new ScriptedServer(Reply.NotFound());
+        using var server = new ScriptedServer(request =>
+            request.Target.StartsWith("/v1/changes")
+                ? Reply.Json(200, """{"since":0,"revisions":[]}""")
+                : Reply.NotFound()
+        );
 
         Shell.Ran text = await Shell.RunAsync(server, "history", "k");
         Shell.Ran json = await Shell.RunAsync(server, "history", "k", "-o", "json");
@@ -204,30 +200,30 @@ public sealed class HistoryCommandTests
     }
 
     // A key that was created at 2, changed at 3, deleted at 5 and created again at 8.
-    private static ScriptedServer Past(long compacted = 0) =>
-        new(request =>
-        {
-            int at = request.Target.IndexOf("revision=");
-            long revision = at < 0 ? 9 : long.Parse(request.Target[(at + 9)..].Split('&')[0]);
-            return revision switch
+    private static ScriptedServer Past(long compacted = 0)
+    {
+        RevisionChanges[] log =
+        [
+            new(8, "ci", "token", 1, 0, [Put("three\n")], new(2020, 1, 1, 0, 0, 8, TimeSpan.Zero)),
+            new(5, "ada", "user", 0, 1, [new("delete", [.. "k"u8], 0, 0)], new(2020, 1, 1, 0, 0, 5, TimeSpan.Zero)),
+            new(3, "unknown", "unknown", 1, 0, [Put("two")]),
+            new(2, "unknown", "unknown", 1, 0, [Put("one")]),
+        ];
+        return new(request =>
+            request.Target.Split("revision=")[^1] switch
             {
-                _ when request.Target.StartsWith("/v1/changes") => Reply.Json(
-                    200,
-                    """{"since":4,"revisions":[{"revision":5,"author":"ada","authorKind":"user","puts":0,"deletes":1,"changes":[],"time":"2020-01-01T00:00:05Z"}]}"""
+                _ when request.Target.StartsWith("/v1/changes") => History.Bodies.Of(
+                    new ChangeLogResponse(compacted, [.. log.Where(change => change.Revision > compacted)])
                 ),
-                _ when revision < compacted - 1 => Reply.Problem(410, "compacted", null),
-                >= 8 => Reply.Value(
-                    "three\n",
-                    8,
-                    "RaftStore-Time: 2020-01-01T00:00:08.000Z",
-                    "RaftStore-Author: token:ci"
-                ),
-                >= 5 => Reply.NotFound("RaftStore-Deleted-Revision: 5"),
-                >= 3 => Reply.Value("two", 3),
-                2 => Reply.Value("one", 2),
+                "4" => Reply.Value("two", 3),
+                _ when compacted > 0 => Reply.Problem(410, "compacted", null),
                 _ => Reply.NotFound(),
-            };
-        });
+            }
+        );
+
+        static ChangedKey Put(string value) =>
+            new("put", [.. "k"u8], 2, value.Length) { Value = Encoding.UTF8.GetBytes(value), CreateRevision = 1 };
+    }
 
     private static ScriptedServer WithoutRetentions(Reply toOthers) =>
         new(request => request.Target == "/v1/retentions" ? NoRetentions : toOthers);

@@ -3,7 +3,7 @@ using RaftStore.Server.Tests.Support;
 
 namespace RaftStore.Server.Tests.Etcd;
 
-/// <summary>The order of renewals on one stream.</summary>
+/// <summary>Renewals on one stream.</summary>
 public sealed class EtcdKeepAliveTests
 {
     // Defect: it reported the whole TTL, although the lease had lived for seconds since its renewal.
@@ -28,5 +28,26 @@ public sealed class EtcdKeepAliveTests
             Assert.Equal(8, (await renewals.NextAsync()).Id);
             return (await renewals.NextAsync()).Ttl is > 3000 and < 3600;
         });
+    }
+
+    [Fact]
+    public async Task Streams_SilentForLongerThanARequestMayTake_StayOpen()
+    {
+        await using TestServer server = await TestServer.StartReadyAsync();
+        using EtcdCaller etcd = new(server.BaseAddress);
+        await etcd.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Id = 7, Ttl = 3600 });
+        using var renewals = etcd.Open(EtcdMethods.LeaseKeepAlive);
+        using var watches = etcd.Open(EtcdMethods.Watch);
+
+        await UseBothAsync();
+        await Task.Delay(TimeSpan.FromSeconds(8));
+        await UseBothAsync();
+
+        async Task UseBothAsync()
+        {
+            await renewals.RequestStream.WriteAsync(new LeaseKeepAliveRequest { Id = 7 });
+            await watches.CreateAsync(new WatchCreateRequest { Key = "k"u8.ToArray() });
+            Assert.Equal((7, true), ((await renewals.NextAsync()).Id, (await watches.NextAsync()).Created));
+        }
     }
 }
