@@ -18,7 +18,7 @@ internal sealed class WatchConnection(ClientContext context, SimulatedServices? 
         IServerStreamWriter<WatchResponse>
 {
     private const int WindowBytes = 64 << 10;
-    private const int EventBytes = 32;
+    private const int HeaderBytes = 32;
 
     private static readonly Problem Evicted = new(
         ProblemType.Overloaded,
@@ -67,7 +67,12 @@ internal sealed class WatchConnection(ClientContext context, SimulatedServices? 
 
         SentBytes += next.Bytes;
         Notify();
-        return next.Response;
+        return isGrpc
+            ? next.Response
+            : next.Response with
+            {
+                Events = next.Response.EncodedEvents?.ConvertAll(json => EtcdJson.Read<Event>(json)[0]),
+            };
     }
 
     public void Close(Problem? problem = null)
@@ -133,15 +138,7 @@ internal sealed class WatchConnection(ClientContext context, SimulatedServices? 
 
     public async Task WriteAsync(WatchResponse message, CancellationToken cancellationToken)
     {
-        long bytes =
-            EventBytes
-            + (
-                message.EncodedEvents?.Sum(encoded => encoded.Length)
-                ?? message.Events?.Sum(change =>
-                    EventBytes + change.Kv!.Value.Length + (change.PrevKv?.Value.Length ?? 0)
-                )
-                ?? 0
-            );
+        long bytes = HeaderBytes + (message.EncodedEvents?.Sum(encoded => encoded.Length) ?? 0);
         _unflushed.Add((message, bytes));
         _writtenBytes += bytes;
         if (WriteOptions?.Flags == WriteFlags.BufferHint)
