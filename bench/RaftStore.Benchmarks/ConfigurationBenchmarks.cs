@@ -13,7 +13,7 @@ namespace RaftStore.Benchmarks;
 public class ConfigurationBenchmarks
 {
     private RaftStoreTestCluster _cluster = null!;
-    private IRaftStoreClient _client = null!;
+    private RaftStoreClient _client = null!;
     private IConfigurationRoot _configuration = null!;
     private Dictionary<string, string?> _values = [];
     private int _version;

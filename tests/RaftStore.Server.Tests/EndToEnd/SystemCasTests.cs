@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using RaftStore.Testing;
-using RaftStore.TestKit.Processes;
 
 namespace RaftStore.EndToEnd.Tests;
 

@@ -1,6 +1,5 @@
 using Grpc.Core;
 using RaftStore.Server.Requests;
-using RaftStore.Server.Responses;
 
 namespace RaftStore.Server.Api.Etcd;
 
