@@ -2,6 +2,7 @@ using System.Buffers.Binary;
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using Grpc.Core;
+using Microsoft.AspNetCore.Connections;
 using RaftStore.Cluster.Overload;
 using RaftStore.Etcd;
 using RaftStore.Server.Overload;
@@ -263,11 +264,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
             {
                 throw EtcdErrors.TooManyRequests(stall);
             }
-            catch (Exception left)
-                when (EndsWhenAborted
-                    && left is IOException or OperationCanceledException
-                    && context.RequestAborted.IsCancellationRequested
-                )
+            catch (Exception failure) when (EndsWhenAborted && HasClientLeft(failure))
             {
                 _isAborted = true;
                 read = new ReadResult(ReadOnlySequence<byte>.Empty, isCanceled: false, isCompleted: true);
@@ -302,6 +299,15 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
         }
 
         public void Dispose() => publicDeadline?.Dispose();
+
+        /// <summary>Kestrel fails the body before it cancels <see cref="HttpContext.RequestAborted"/>.</summary>
+        private bool HasClientLeft(Exception failure) =>
+            failure switch
+            {
+                BadHttpRequestException => false,
+                IOException or OperationCanceledException { InnerException: ConnectionAbortedException } => true,
+                _ => failure is OperationCanceledException && context.RequestAborted.IsCancellationRequested,
+            };
 
         /// <summary>Raises the request's memory to the given number of bytes.</summary>
         /// <exception cref="RpcException">

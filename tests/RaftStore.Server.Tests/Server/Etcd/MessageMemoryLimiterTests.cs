@@ -101,6 +101,19 @@ public sealed class MessageMemoryLimiterTests
     }
 
     [Fact]
+    public async Task Stream_ResetBeforeItsRequestIsCancelled_EndsWithoutAnException()
+    {
+        ManualRequest request = new(_budget) { IsAborted = true };
+        using MessageMemoryLimiter.MeteredRequestBody body = _memory.Meter(
+            request.Context,
+            isPublic: false,
+            endsWhenAborted: true
+        );
+
+        Assert.True(await body.ReadAsync() is { IsCompleted: true, Buffer.IsEmpty: true });
+    }
+
+    [Fact]
     public async Task Stream_SilentAfterALongMessage_HoldsNoRequestMemory()
     {
         await using TestServer server = await TestServer.StartReadyAsync();
