@@ -130,12 +130,12 @@ test_with_total() {
   ((code == 0 && passed > 0 && failed == 0))
 }
 
-# Fails, and says what to do, if a source file is not formatted.
+# Fails, and says what to do, if a source file is not formatted. CSharpier would follow the links of the systems in .build for ever.
 check_format() (
   cd "$REPO" || return 1
   dotnet tool restore --verbosity quiet >/dev/null || return 1
-  if ! dotnet csharpier check .; then
-    say "The format is wrong: run 'dotnet csharpier format .'."
+  if ! dotnet csharpier check src tests bench samples; then
+    say "The format is wrong: run 'dotnet csharpier format src tests bench samples'."
     return 1
   fi
 )
