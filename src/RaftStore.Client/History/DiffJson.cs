@@ -11,7 +11,9 @@ internal sealed record DiffPage(DiffPage.Pair[] Changes)
     public static (long From, long To, string Cursor)? FindNext(ApiResponse response)
     {
         response.EnsureSuccess();
-        (long? from, long? to, string? cursor) = (null, null, null);
+        long? from = null;
+        long? to = null;
+        string? cursor = null;
         try
         {
             Utf8JsonReader json = new(response.Body);
