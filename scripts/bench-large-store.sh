@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Fills one native node with values of VALUE_BYTES=N (4000) that do not compress,
-# kills and restarts it, saves a snapshot, and restores that. Then it fills a node
-# with half as much, and a second one joins under writes. Prints a row for each size.
-# It needs one and a half times the size in memory, and four times on disk.
+# Fills one native node with values of VALUE_BYTES=N (4000) that do not
+# compress, kills and restarts it, saves a snapshot, and restores that. Then it
+# fills a node with half as much, and a second one joins under writes. Prints a
+# row for each size. It needs twice the size in memory, and four times on disk.
 #
 #   scripts/bench-large-store.sh [MEGABYTES...]     default: 800 8000
 #

@@ -11,10 +11,10 @@ public sealed class DiffCommandTests
     [Theory]
     [InlineData(
         "--to=9",
-        "",
+        "&limit=1000",
         "--- /dev/null\n+++ a\n@@ -0,0 +1,1 @@\n+1\n--- b\n+++ b\n@@ -1,1 +1,1 @@\n-1\n+2\n--- c\n+++ /dev/null\n@@ -1,1 +0,0 @@\n-3\n"
     )]
-    [InlineData("--keys-only", "&keys_only=true", "created\ta\nchanged\tb\ndeleted\tc\n")]
+    [InlineData("--keys-only", "&limit=1000&keys_only=true", "created\ta\nchanged\tb\ndeleted\tc\n")]
     [InlineData("--summary", "&count_only=true", "from revision 4 to 9: 1 created, 1 changed, 1 deleted\n")]
     public async Task Diff_Text_ShowsCreatedChangedAndDeletedKeys(string option, string query, string expected)
     {
@@ -23,7 +23,7 @@ public sealed class DiffCommandTests
         Shell.Ran ran = await Shell.RunAsync(server, "diff", "--from", "4", option);
 
         ran.AssertExit(0, expected);
-        Assert.Equal("/v1/diff?from=4&to=9&limit=1000" + query, server.Requests[^1].Target);
+        Assert.Equal("/v1/diff?from=4&to=9" + query, server.Requests[^1].Target);
     }
 
     [Fact]

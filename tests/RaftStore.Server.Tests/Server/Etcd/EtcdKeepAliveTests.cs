@@ -1,3 +1,4 @@
+using System.Net.Sockets;
 using RaftStore.Etcd;
 using RaftStore.Server.Tests.Support;
 
@@ -40,7 +41,10 @@ public sealed class EtcdKeepAliveTests
         using var watches = etcd.Open(EtcdMethods.Watch);
 
         await UseBothAsync();
-        await Task.Delay(TimeSpan.FromSeconds(8));
+        using TcpClient stalled = new(server.BaseAddress.Host, server.BaseAddress.Port);
+        stalled.GetStream().Write("PUT /v1/kv/k HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: 1\r\n\r\n"u8);
+        using StreamReader refusal = new(stalled.GetStream());
+        Assert.StartsWith("HTTP/1.1 408", await refusal.ReadLineAsync().WaitAsync(Eventually.Deadline));
         await UseBothAsync();
 
         async Task UseBothAsync()
