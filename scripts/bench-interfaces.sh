@@ -76,8 +76,8 @@ write() {
 # Writes every key below app/ twice. "past" is the revision between the two rounds.
 fill() {
   for _ in 1 2; do
-    past=$(revision)
-    seq -f "{\"key\":\"app/%08.0f\",\"value\":\"$(printf '%0100d' $((++version)))\",\"encoding\":\"utf8\"}" "$keys" >"$work/keys.ndjson"
+    past=$(revision) version=$((version + 1))
+    seq -f "{\"key\":\"app/%08.0f\",\"value\":\"$(printf '%0100d' "$version")\",\"encoding\":\"utf8\"}" "$keys" >"$work/keys.ndjson"
     kvctl import "$work/keys.ndjson" >/dev/null 2>&1
   done
 }
