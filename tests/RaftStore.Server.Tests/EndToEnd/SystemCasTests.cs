@@ -44,6 +44,7 @@ public sealed class SystemCasTests
                     ["KVCTL_ENDPOINTS"] = node,
                     ["KVCTL_PASSWORD"] = "secret",
                     ["KVCTL_TIMEOUT"] = "80s",
+                    ["AWS_CA_BUNDLE"] = null,
                     ["AWS_ACCESS_KEY_ID"] = "key",
                     ["AWS_SECRET_ACCESS_KEY"] = "secret",
                     ["AWS_REGION"] = "us-east-1",
