@@ -97,17 +97,11 @@ public sealed class PackageTests
         AssertPassed(await workspace.DotnetAsync("test", "samples/Sample.Tests"));
 
         string manifest = workspace.PathOf("manifest.json");
-        await workspace.DotnetAsync(
-            "run",
-            "--no-build",
-            "--project",
-            "samples/Sample.AppHost",
-            "--",
-            "--publisher",
-            "manifest",
-            "--output-path",
-            manifest
-        );
+        string built = workspace.PathOf("samples/Sample.AppHost/bin");
+        string appHost = Directory.GetFiles(built, "Sample.AppHost.dll", SearchOption.AllDirectories).Single();
+
+        // "dotnet run" would go through Aspire's command line, which refuses to publish.
+        await workspace.DotnetAsync(appHost, "--publisher", "manifest", "--output-path", manifest);
         string published = await File.ReadAllTextAsync(manifest);
         Assert.Contains("{store-connection-string.value}", published);
         Assert.DoesNotContain("store-n1", published);
