@@ -150,13 +150,17 @@ internal sealed class AvailabilityInvariants(DeployedCluster cluster)
 
     private async Task ProbeStaleReadsAsync(SimulatedProcess process, string probe)
     {
+        bool wasServing = process.Node.Check(RequestKind.StaleRead) is null;
         Task<(int Status, string Body)> reading = _servers.AskAsync(process.Services!, $"{Read}?consistency=stale");
         (int probed, _) = await _servers.AskAsync(process.Services!, $"GET {probe}");
         (int live, _) = await _servers.AskAsync(process.Services!, "GET /livez");
         (int status, string body) = await reading;
         SimAssert.That(live == 200, $"/livez fails on {process.Machine.Name}");
+
+        // If the state changes between the two requests, both answers are true.
+        bool hasChanged = wasServing != (process.Node.Check(RequestKind.StaleRead) is null);
         SimAssert.That(
-            (probed == 200) == IsAnswer(status),
+            hasChanged || (probed == 200) == IsAnswer(status),
             $"{probe} is {probed} on {process.Machine.Name}, but a stale read is {status}: {body}"
         );
         cluster.World.Coverage.Hit("probe failed on a running node", probed != 200 && process.Machine.IsUp ? 1 : 0);
