@@ -169,6 +169,22 @@ public sealed class RetentionTests : IAsyncLifetime
         }
     }
 
+    [Theory]
+    [InlineData(3)]
+    [InlineData(40)]
+    public async Task LogPatch_OfManyRevisions_PutsEachDifferenceBelowItsRevision(int limit)
+    {
+        for (int revision = 2; revision <= 50; revision++)
+        {
+            await _client.PutAsync("config/a", $"value{revision}");
+        }
+
+        IEnumerable<string> expected = Enumerable
+            .Sequence(50, 51 - limit, -1)
+            .Select(revision => $"{revision} .*\n--- .*\n.*\n@@ .*\n-value{revision - 1}\n\\+value{revision}\n");
+        Assert.Matches($"^{string.Concat(expected)}$", (await RunAsync($"log config/ --patch --limit {limit}")).Text);
+    }
+
     [Fact]
     public async Task CompactPrefix_WithinARetention_LeavesTheLogAndTheOtherKeys()
     {
