@@ -24,9 +24,6 @@ internal sealed class LogCommand
     /// <summary>The default limit on a terminal, so that the newest revisions do not scroll away.</summary>
     private const int TerminalRevisions = 20;
 
-    /// <summary>How many revisions' differences are requested at once.</summary>
-    private const int PatchesInFlight = 16;
-
     private readonly MomentOption _since = new(
         "--since",
         "Show only the revisions after this revision, age (10m) or time (2026-03-01T12:00:00Z)."
@@ -81,20 +78,19 @@ internal sealed class LogCommand
                 Consistency = session.Consistency,
             };
             long oldest = long.MaxValue;
-            bool withPatch = patch.GetValue(session);
             IAsyncEnumerable<LogLine> lines = session
                 .Client.History.LogAsync(range, options, cancellationToken)
-                .Take(int.CreateSaturating(bounds.Limit))
-                .Select(one =>
-                    (Summary: one, Patch: withPatch ? PatchOf(session, one, range, cancellationToken) : null)
-                )
-                .Chunk(withPatch ? PatchesInFlight : 1)
-                .SelectMany(started => started)
                 .Select(
-                    (next, token) =>
+                    (one, token) =>
                     {
-                        oldest = next.Summary.Revision;
-                        return ToLineAsync(session, next.Summary, text, next.Patch, token);
+                        oldest = one.Revision;
+                        return ToLineAsync(
+                            session,
+                            one,
+                            text,
+                            patch.GetValue(session) ? PatchOf(session, one, range, cancellationToken) : null,
+                            token
+                        );
                     }
                 );
             long count = await PrintAsync(session, lines, bounds.Limit, jsonName: "revisions", jsonEnd: () => "");
@@ -238,10 +234,7 @@ internal sealed class LogCommand
         return count;
     }
 
-    /// <summary>
-    /// The differences that one revision made in a range. A single one is requested at once. More may not fit into
-    /// memory, so they are read when they are enumerated.
-    /// </summary>
+    /// <summary>The differences that one revision made in a range. They are read when they are enumerated.</summary>
     private static IAsyncEnumerable<EntryDifference> PatchOf(
         Session session,
         RevisionSummary revision,
@@ -256,18 +249,9 @@ internal sealed class LogCommand
                 : [revision.CommonPrefix.Length > range.Start.Length ? KeyRange.Prefix(revision.CommonPrefix) : range];
         DiffOptions options = new() { To = Moment.FromRevision(revision.Revision), Consistency = session.Consistency };
         Moment before = Moment.FromRevision(revision.Revision - 1);
-        IAsyncEnumerable<EntryDifference> differences = parts
+        return parts
             .ToAsyncEnumerable()
             .SelectMany(part => session.Client.History.DiffAsync(part, before, options, cancellationToken));
-        return revision.Puts + revision.Deletes == 1 ? Replay(differences.ToListAsync(cancellationToken)) : differences;
-
-        static async IAsyncEnumerable<EntryDifference> Replay(ValueTask<List<EntryDifference>> started)
-        {
-            foreach (EntryDifference difference in await started)
-            {
-                yield return difference;
-            }
-        }
     }
 
     private static async ValueTask<LogLine> ToLineAsync(
