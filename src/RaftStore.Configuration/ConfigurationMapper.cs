@@ -19,8 +19,8 @@ internal sealed class ConfigurationMapper(string prefix, RaftStoreConfigurationO
     private StoreView? _previous;
     private ConfigurationSnapshot _snapshot = ConfigurationSnapshot.Copy([]);
 
-    /// <summary>The values of all JSON keys together, by path.</summary>
-    private Dictionary<string, string?> _fromJson = [];
+    /// <summary>What the JSON keys set, by path. Each setting overrides those before it.</summary>
+    private readonly Dictionary<string, JsonSetting[]> _fromJson = new(StringComparer.OrdinalIgnoreCase);
 
     /// <summary>The other keys by path. Several may map to one path, and the last one written comes first.</summary>
     private readonly Dictionary<string, StoreEntry[]> _singles = new(StringComparer.OrdinalIgnoreCase);
@@ -46,7 +46,7 @@ internal sealed class ConfigurationMapper(string prefix, RaftStoreConfigurationO
     public ConfigurationSnapshot Map(StoreView view, IEnumerable<ByteSequence>? changed, bool isStrict)
     {
         // Only this loop can throw, so it changes no field.
-        Dictionary<string, ParsedJson>? parsed = _previous is null ? [] : null;
+        Dictionary<string, ParsedJson?> parsed = [];
         List<ByteSequence> singles = [];
         foreach (ByteSequence key in changed ?? view.Keys.Union(_previous?.Keys ?? []))
         {
@@ -57,29 +57,27 @@ internal sealed class ConfigurationMapper(string prefix, RaftStoreConfigurationO
             }
 
             string name = NameOf(key);
-            if (!_documentKeys.Contains(name) && options.IsJsonSection?.Invoke(name) is not true)
+            if (_documentKeys.Contains(name) || options.IsJsonSection?.Invoke(name) is true)
+            {
+                parsed[name] = entry is null ? null : Parse(entry, _parsed.GetValueOrDefault(name), isStrict);
+            }
+            else
             {
                 singles.Add(key);
-                continue;
-            }
-
-            parsed ??= new(_parsed);
-            parsed.Remove(name);
-            if (entry is not null && Parse(entry, _parsed.GetValueOrDefault(name), isStrict) is { } json)
-            {
-                parsed[name] = json;
             }
         }
 
-        List<string> paths = [.. singles.Select(key => Replace(key, SettingOf(view, key)))];
-        if (parsed is not null)
+        if (_previous is null)
         {
-            paths.AddRange(_fromJson.Keys);
-            _parsed = parsed;
-            _fromJson = Layer();
-            paths.AddRange(_fromJson.Keys);
+            // What an earlier process remembered has set no path here.
+            _parsed.Clear();
         }
 
+        List<string> paths =
+        [
+            .. singles.Select(key => Replace(key, SettingOf(view, key))),
+            .. parsed.SelectMany(json => ReplaceJson(json.Key, json.Value)),
+        ];
         _previous = view;
         _snapshot = _snapshot.With(paths, Find);
         return _snapshot;
@@ -92,32 +90,58 @@ internal sealed class ConfigurationMapper(string prefix, RaftStoreConfigurationO
 
     private string PathOf(ByteSequence key) => SettingKey.ToPath(NameOf(key));
 
-    /// <returns>The path as its source spells it, and its value; null if nothing sets it.</returns>
+    /// <returns>A path and its value; null if nothing sets it. As in .NET, an override keeps the spelling.</returns>
     private KeyValuePair<string, string?>? Find(string path)
     {
+        JsonSetting[]? layers = _fromJson.GetValueOrDefault(path);
         if (_singles.TryGetValue(path, out StoreEntry[]? entries))
         {
-            return new(PathOf(entries[0].Key), entries[0].Value.ToString());
+            return new(layers?[0].Path ?? PathOf(entries[0].Key), entries[0].Value.ToString());
         }
 
-        return _fromJson.TryGetValue(path, out string? value) ? new(path, value) : null;
+        return layers is null ? null : new(layers[0].Path, layers[^1].Value);
     }
 
-    private Dictionary<string, string?> Layer()
+    /// <summary>Replaces what a JSON key sets in <see cref="_fromJson"/>.</summary>
+    /// <param name="json">Null if the key is gone.</param>
+    /// <returns>The paths that it sets, or did set.</returns>
+    private List<string> ReplaceJson(string name, ParsedJson? json)
     {
-        Dictionary<string, string?> values = new(StringComparer.OrdinalIgnoreCase);
-        IEnumerable<string> documents = _documentKeys.Where(_parsed.ContainsKey);
-        IEnumerable<string> sections = _parsed.Keys.Except(_documentKeys).Order(StringComparer.Ordinal);
-        foreach (string name in documents.Concat(sections))
+        int document = Array.LastIndexOf(_documentKeys, name);
+        int layer = document < 0 ? _documentKeys.Length : document;
+        string section = name.Length == 0 || document >= 0 ? "" : SettingKey.ToPath(name) + ':';
+        List<string> paths = [];
+        if (_parsed.Remove(name, out ParsedJson? old))
         {
-            string section = name.Length == 0 || _documentKeys.Contains(name) ? "" : SettingKey.ToPath(name) + ':';
-            foreach ((string path, string? value) in _parsed[name].Values)
+            foreach (string path in old.Values.Keys)
             {
-                values[section + path] = value;
+                Update(section + path, settings => settings.Where(setting => setting.Key != name));
             }
         }
 
-        return values;
+        if (json is not null)
+        {
+            _parsed.Add(name, json);
+            foreach ((string path, string? value) in json.Values)
+            {
+                JsonSetting added = new(layer, name, section + path, value);
+                Update(added.Path, settings =>
+                    settings.Append(added).OrderBy(one => one.Layer).ThenBy(one => one.Key, StringComparer.Ordinal)
+                );
+            }
+        }
+
+        return paths;
+
+        void Update(string path, Func<JsonSetting[], IEnumerable<JsonSetting>> change)
+        {
+            paths.Add(path);
+            _fromJson.Remove(path, out JsonSetting[]? before);
+            if (change(before ?? []).ToArray() is [_, ..] after)
+            {
+                _fromJson.Add(path, after);
+            }
+        }
     }
 
     /// <summary>
@@ -187,6 +211,10 @@ internal sealed class ConfigurationMapper(string prefix, RaftStoreConfigurationO
             return last;
         }
     }
+
+    /// <param name="Layer">The position of a document. All JSON sections come after the last one.</param>
+    /// <param name="Key">The JSON key, without the prefix.</param>
+    private sealed record JsonSetting(int Layer, string Key, string Path, string? Value);
 
     /// <summary>A document, flattened by the framework's own JSON provider.</summary>
     private sealed class ParsedJson : JsonStreamConfigurationProvider

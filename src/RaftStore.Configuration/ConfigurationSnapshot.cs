@@ -13,8 +13,8 @@ internal sealed class ConfigurationSnapshot
     private static readonly StringComparer IgnoreCase = StringComparer.OrdinalIgnoreCase;
 
     /// <summary>
-    /// Each section's children, with the number of paths that lead through them. A section is named by its path and a
-    /// colon, and the root by the empty string.
+    /// Each spelling of each section's children, with the number of paths that have it. A section is named by its path
+    /// and a colon, and the root by the empty string.
     /// </summary>
     private readonly Lazy<Sections> _sections;
 
@@ -73,8 +73,12 @@ internal sealed class ConfigurationSnapshot
 
     public IEnumerable<string> GetChildKeys(IEnumerable<string> earlierKeys, string? parentPath)
     {
-        IEnumerable<string>? own = _sections.Value.GetValueOrDefault(parentPath is null ? "" : parentPath + ':')?.Keys;
-        return [.. (own ?? []).Concat(earlierKeys).Order(ConfigurationKeyComparer.Instance)];
+        Dictionary<string, int> children = _sections.Value.GetValueOrDefault(parentPath is null ? "" : parentPath + ':')
+            ?? [];
+
+        // Which spelling wins must not depend on the order of the changes, or a restart would change it.
+        IEnumerable<string> own = children.Keys.Order(StringComparer.Ordinal).Distinct(IgnoreCase);
+        return [.. own.Concat(earlierKeys).Order(ConfigurationKeyComparer.Instance)];
     }
 
     /// <summary>
@@ -93,7 +97,7 @@ internal sealed class ConfigurationSnapshot
                 Dictionary<string, int>? children = sections.GetValueOrDefault(section);
                 if (children is null || children == old.GetValueOrDefault(section))
                 {
-                    children = new(children ?? [], IgnoreCase);
+                    children = new(children ?? []);
                     sections[section] = children;
                 }
 

@@ -95,6 +95,40 @@ public sealed class ConfigurationJsonTests(SingleNode node) : IDisposable
         await UntilAsync("the corrected document arrives", () => restarted.Get<IConfiguration>()["A"] == "4");
     }
 
+    [Theory]
+    [InlineData("Tenants/acme/Url Tenants/acme/Plan", "Tenants/Acme/Url Tenants/Acme/Plan")]
+    [InlineData("Tenants/acme/Url", "Tenants/acme/Url Tenants/Acme/Plan")]
+    [InlineData("Tenants/Acme/Url", "Tenants/Acme/Url Tenants/acme/Plan")]
+    [InlineData("base.json", "base.json TENANTS/ACME/URL")]
+    [InlineData("base.json tenants/acme/url", "base.json")]
+    public async Task Section_AfterItsKeysChange_HasTheSpellingOfThoseThatAreLeft(string before, string after)
+    {
+        await ReleaseAsync(before);
+        using IHost running = await StartAsync();
+        IConfiguration configuration = running.Get<IConfiguration>();
+        Assert.Single(configuration.GetSection("Tenants").GetChildren());
+
+        await ReleaseAsync(after);
+
+        await Eventually.HoldsAsync("the reload", () => configuration["Release"] == after);
+        Assert.Equal("Acme", Assert.Single(configuration.GetSection("Tenants").GetChildren()).Key);
+
+        async Task ReleaseAsync(string keys)
+        {
+            foreach (string key in before.Split(' ').Except(keys.Split(' ')))
+            {
+                await Store.DeleteAsync(key);
+            }
+
+            foreach (string key in keys.Split(' '))
+            {
+                await Store.PutAsync(key, """{"Tenants":{"Acme":{"Url":1}}}""");
+            }
+
+            await Store.PutAsync("Release", keys);
+        }
+    }
+
     // A reload maps only the keys that have changed, and a start maps them all.
     [Fact]
     public async Task Reload_AfterRandomChanges_ReadsLikeANewStart()
@@ -115,7 +149,7 @@ public sealed class ConfigurationJsonTests(SingleNode node) : IDisposable
             await Store.PutAsync("Round", $"{round}");
             await Eventually.HoldsAsync("the reload", () => running.Get<IConfiguration>()["Round"] == $"{round}");
             using IHost started = await StartAsync($"copy{round}");
-            Assert.Equal(Lines(started), Lines(running), StringComparer.OrdinalIgnoreCase);
+            Assert.Equal(Lines(started), Lines(running));
         }
 
         static string[] Lines(IHost host) =>
