@@ -520,7 +520,12 @@ internal sealed class WatchHub(LocalNode host, long maxStalenessMs)
         _openMessages.Clear();
         if (_crowded.Count > 0)
         {
-            new FanOut(host, [.. _crowded]).Start();
+            // Only groups of a similar size share a fan-out, so that a small one never waits for a large one's batch.
+            foreach (IEnumerable<WatchGroup> similar in _crowded.GroupBy(group => int.Log2(group.Members)))
+            {
+                new FanOut(host, [.. similar]).Start();
+            }
+
             _crowded.Clear();
         }
 

@@ -43,7 +43,7 @@ public sealed class FanOutTests
             await using RaftStoreClient store = cluster.Client();
             using var crowd = await WatchAsync(cluster, "crowd", Crowd, crowdHasOwnRanges);
             using var lone = await WatchAsync(cluster, "lone", 1);
-            PutResult[] puts = await Task.WhenAll(Enumerable.Range(0, 20).Select(i => store.PutAsync("crowd", $"{i}")));
+            PutResult[] puts = await FloodAsync(store, "crowd");
 
             DateTimeOffset began = cluster.TimeOfDay;
             await store.PutAsync("lone", "1");
@@ -55,11 +55,45 @@ public sealed class FanOutTests
             Assert.All(seen, revisions => Assert.Equal(puts.Select(put => put.Revision).Order(), revisions));
         });
 
+    [Fact]
+    public void Change_ForAFewWhoseRangeHasACrowdsBusyKey_ArrivesAtOnce() =>
+        SimulatedCluster.Run(nodes: 1, async cluster =>
+        {
+            const int Few = 9;
+            await using RaftStoreClient store = cluster.Client();
+            using var crowd = await WatchAsync(cluster, "app/busy", Crowd);
+            using var few = await WatchAsync(cluster, "app/", Few, end: "app0");
+            PutResult[] puts = await FloodAsync(store, "app/busy");
+
+            DateTimeOffset began = cluster.TimeOfDay;
+            long revision = (await store.PutAsync("app/quiet", "1")).Revision;
+
+            Assert.All(await ReadAsync(few, Few * (puts.Length + 1)), seen => Assert.Equal(revision, seen[^1]));
+            Assert.InRange(cluster.TimeOfDay - began, TimeSpan.Zero, Prompt);
+        });
+
+    /// <summary>Several writers are out of step, so changes arrive during a round, and the next round waits.</summary>
+    private static async Task<PutResult[]> FloodAsync(RaftStoreClient store, string key)
+    {
+        List<PutResult> puts = [];
+        await Task.WhenAll(Enumerable.Range(0, 4).Select(WriteAsync));
+        return [.. puts];
+
+        async Task WriteAsync(int writer)
+        {
+            for (int i = 0; i < 5; i++)
+            {
+                puts.Add(await store.PutAsync(key, $"{writer}"));
+            }
+        }
+    }
+
     private static async Task<GrpcStream<WatchRequest, WatchResponse>> WatchAsync(
         SimulatedCluster cluster,
         string key,
         int count,
-        bool hasOwnRanges = false
+        bool hasOwnRanges = false,
+        string end = ""
     )
     {
         var stream = cluster.Grpc().Open(EtcdMethods.Watch, Create(0));
@@ -77,7 +111,7 @@ public sealed class FanOutTests
         WatchRequest Create(int number) =>
             new()
             {
-                CreateRequest = new() { Key = Bytes(key), RangeEnd = Bytes(hasOwnRanges ? $"{key}{number}" : "") },
+                CreateRequest = new() { Key = Bytes(key), RangeEnd = Bytes(hasOwnRanges ? $"{key}{number}" : end) },
             };
     }
 
