@@ -117,7 +117,7 @@ internal sealed class GrpcHandler(
             await interceptor.RunStreamAsync(
                 context,
                 EtcdCall.OfGrpc(context, request, deadline?.Token ?? aborted),
-                call => method(call, requests, new GrpcResponseWriter<TResponse>(context))
+                call => method(call, requests, new GrpcResponseWriter<TResponse>(context, deadline?.Token ?? default))
             );
             if (context.RequestAborted.IsCancellationRequested)
             {

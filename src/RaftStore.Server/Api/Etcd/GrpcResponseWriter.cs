@@ -4,7 +4,8 @@ using Microsoft.AspNetCore.Http.Features;
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>Writes the responses of a gRPC stream, one at a time.</summary>
-internal sealed class GrpcResponseWriter<T>(HttpContext context) : IServerStreamWriter<T>
+/// <param name="deadline">The call's timeout, which cancels any write.</param>
+internal sealed class GrpcResponseWriter<T>(HttpContext context, CancellationToken deadline) : IServerStreamWriter<T>
     where T : class, new()
 {
     /// <summary>HTTP/2's CANCEL (RFC 9113 §7).</summary>
@@ -42,13 +43,14 @@ internal sealed class GrpcResponseWriter<T>(HttpContext context) : IServerStream
         {
             FlushResult flushed = flushing.IsCompleted
                 ? await flushing
-                : await flushing.AsTask().WaitAsync(cancellationToken);
+                : await flushing.AsTask().WaitAsync(cancellationToken).WaitAsync(deadline);
             if (flushed.IsCompleted)
             {
                 throw new OperationCanceledException();
             }
         }
-        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
+        catch (OperationCanceledException)
+            when (cancellationToken.IsCancellationRequested || deadline.IsCancellationRequested)
         {
             context.Features.GetRequiredFeature<IHttpResetFeature>().Reset(Cancel);
             throw;

@@ -165,6 +165,32 @@ public sealed class UnreadStreamsTests : IAsyncLifetime
         Assert.InRange(client.BodyBytes, Keys * ValueBytes, (Keys + 1) * ValueBytes);
     }
 
+    [Fact]
+    public async Task Watch_UnreadUntilItsTimeout_EndsWithoutItsConnection()
+    {
+        WatchCreateRequest everything = new()
+        {
+            Key = "t/"u8.ToArray(),
+            RangeEnd = "t0"u8.ToArray(),
+            StartRevision = 1,
+        };
+        byte[] message = EtcdMarshaller<WatchRequest>.Encode(new WatchRequest { CreateRequest = everything }, new());
+        using ByteArrayContent body = new([0, 0, 0, 0, (byte)message.Length, .. message]);
+        body.Headers.ContentType = new MediaTypeHeaderValue("application/grpc");
+        using HttpRequestMessage request = new(
+            HttpMethod.Post,
+            new Uri(_server.BaseAddress, EtcdMethods.Watch.FullName)
+        );
+        request.Content = body;
+        request.Headers.Add("grpc-timeout", "2S");
+        using RawHttp2 client = new(_server.BaseAddress);
+
+        await client.SendAsync(request);
+        await client.ReadUntilAsync(() => client.OpenStreams == 0);
+
+        Assert.False(client.IsClosed);
+    }
+
     private static async Task SendAsync(RawHttp2 client, int count, Func<HttpRequestMessage> make)
     {
         for (int sent = 0; sent < count && !client.IsClosed; sent++)
