@@ -170,7 +170,9 @@ internal static class RequestErrors
             return " Use a host name from the certificate, or issue a new one with tls init --hosts.";
         }
 
-        return message.Contains("not trusted") ? " Give the cluster's CA certificate with --cacert." : "";
+        return message.Contains("not trusted")
+            ? " Give the cluster's CA certificate with --cacert, in one file with any intermediate ones."
+            : "";
     }
 
     /// <summary>
