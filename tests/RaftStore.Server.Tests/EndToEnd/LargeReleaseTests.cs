@@ -26,10 +26,10 @@ public sealed class LargeReleaseTests
     {
         // The build for the .NET runtime needs twice the memory of the smallest native node.
         string memory = ServerProgram.Command.Length == 1 ? "128MiB" : "256MiB";
-        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(
-            3,
-            ["--max-memory", memory, .. LoopbackCluster.LongTimeouts]
-        );
+
+        // A retry after a timeout would not get the result, which is too long to remember.
+        string[] timeouts = ["--election-timeout-min", "6s", "--election-timeout-max", "7s", "--request-timeout", "1m"];
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(3, ["--max-memory", memory, .. timeouts]);
         TestNode follower = await cluster.FollowerAsync();
         string[] keys = [.. Enumerable.Range(0, 16_384).Select(i => $"config/prod/api/Setting{i}")];
         using EtcdCaller etcd = new(follower.ClientUrl);
