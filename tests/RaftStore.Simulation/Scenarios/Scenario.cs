@@ -48,7 +48,7 @@ internal sealed record Scenario(
     public static Scenario Healing { get; } =
         new(
             "healing",
-            12,
+            48,
             WorldParts.None,
             HealingScenario.Draw,
             world => new HealingScenario(world).Run(),
