@@ -377,6 +377,8 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
         HashSet<ByteSequence>? changed;
         lock (_publishing)
         {
+            // A revision may have come since the signal was read. Its own signal would apply it a second time.
+            _unapplied.Reader.TryRead(out _);
             (view, cluster) = _newest;
             changed = _changed;
             _changed = [];
