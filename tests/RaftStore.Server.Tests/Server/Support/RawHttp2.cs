@@ -46,7 +46,7 @@ internal sealed class RawHttp2 : IDisposable
             (":scheme", "http"),
             (":path", request.RequestUri!.PathAndQuery),
             (":authority", "localhost"),
-            .. request.Headers.Select(header => (header.Key, header.Value.Single())),
+            .. request.Headers.Select(header => (header.Key.ToLowerInvariant(), header.Value.Single())),
         ];
         if (request.Content is not { } content)
         {
