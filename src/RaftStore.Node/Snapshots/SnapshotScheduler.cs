@@ -157,7 +157,10 @@ internal sealed class SnapshotScheduler(
         }
 
         _dueSinceMs ??= context.NowMs;
-        if (IsUrgent || context.NowMs - _dueSinceMs >= StaggerMs())
+
+        // One thread writes and sends snapshots, so a new one would halt a transfer. It would also purge the entries
+        // that the receiver needs next.
+        if (IsUrgent || (retention.InTransfer.Count == 0 && context.NowMs - _dueSinceMs >= StaggerMs()))
         {
             Save();
         }
@@ -176,7 +179,8 @@ internal sealed class SnapshotScheduler(
     {
         if (LatestIndex >= minIndex && !ShouldReplaceWithSmaller())
         {
-            return LatestIndex;
+            // A transfer begins only after the snapshot in progress, and then sends that one.
+            return Math.Max(LatestIndex, _saving?.Metadata.LastIncluded.Index ?? 0);
         }
 
         if (_saving is null || _saving.Metadata.LastIncluded.Index < minIndex)

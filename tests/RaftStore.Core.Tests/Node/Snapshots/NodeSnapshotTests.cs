@@ -305,6 +305,26 @@ public sealed class NodeSnapshotTests
     }
 
     [Fact]
+    public void Snapshot_DueDuringATransfer_WaitsForItsEnd()
+    {
+        ReplicaCluster cluster = FarBehind(out TestNode behind);
+        TestNode leader = cluster.Leader;
+        behind.IsWorkerStalled = true;
+        cluster.Heal();
+        cluster.Run(1000);
+        long taken = leader.Replica.Counters.SnapshotsTaken;
+
+        // The log grows longer than the snapshot, but not twice as long.
+        Fill(cluster, leader, 160, keys: 100);
+        cluster.Run(1000);
+        Assert.Equal(taken, leader.Replica.Counters.SnapshotsTaken);
+
+        behind.IsWorkerStalled = false;
+        cluster.RunUntilCaughtUp(behind);
+        cluster.RunUntil(() => leader.Replica.Counters.SnapshotsTaken > taken, "the next snapshot");
+    }
+
+    [Fact]
     public void Write_CoveredByASnapshot_IsUnknown()
     {
         ReplicaCluster cluster = new(3, Small, segmentBytes: 64 << 10);
