@@ -134,6 +134,11 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
             history,
             new CheckOptions { UnitsPerSecond = UnitsPerSecond }
         );
+        if (session.Consistency == ReadConsistency.Stale && StaleReads.FindOldest(history, UnitsPerSecond) is { } stale)
+        {
+            result = result with { Verdict = Verdict.NotLinearizable, Violations = [stale] };
+        }
+
         return new CheckSummary
         {
             Options = options,
