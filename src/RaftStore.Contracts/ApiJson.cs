@@ -47,6 +47,8 @@ namespace RaftStore.Contracts;
 [JsonSerializable(typeof(RetentionList))]
 [JsonSerializable(typeof(TrafficReport))]
 [JsonSerializable(typeof(ClusterEventList))]
+[JsonSerializable(typeof(LogTail))]
+[JsonSerializable(typeof(ClusterOverview))]
 [JsonSerializable(typeof(NameResponse))]
 [JsonSerializable(typeof(AuthStatus))]
 [JsonSerializable(typeof(LoginRequest))]

@@ -78,6 +78,7 @@ public sealed record ZoneStatus(string Name, int Voters, bool SurvivesLoss, bool
 /// Why a learner has no vote yet: <c>memory</c>, <c>catch-up</c>, <c>promote</c> (by an operator), or for a spare
 /// <c>vacancy</c>. Absent for a read replica, and without a leader.
 /// </param>
+/// <param name="Spare">True for a learner that votes only if the leader needs it; otherwise absent.</param>
 public sealed record ClusterMember(
     string Id,
     string Name,
@@ -101,7 +102,8 @@ public sealed record ClusterMember(
     bool? ReadReplica = null,
     bool? Stalled = null,
     bool? TooSmall = null,
-    string? WaitsFor = null
+    string? WaitsFor = null,
+    bool? Spare = null
 );
 
 /// <summary>The progress of a snapshot that is sent to a member.</summary>

@@ -34,7 +34,8 @@ public sealed record LeaseInfo(
 
 /// <summary>The response to <c>GET /v1/leases</c>, in the order of the ids.</summary>
 /// <param name="More">True if the list of leases was truncated to <c>limit</c>.</param>
-public sealed record LeaseList(IReadOnlyList<LeaseInfo> Leases, bool? More = null);
+/// <param name="Total">Only with <c>limit</c>: the number of all leases.</param>
+public sealed record LeaseList(IReadOnlyList<LeaseInfo> Leases, bool? More = null, int? Total = null);
 
 /// <summary>The body of <c>POST /v1/locks/{name}</c>.</summary>
 /// <param name="Ttl">The time to live of the lock's lease: a duration of at least <c>1s</c>.</param>

@@ -119,6 +119,9 @@ public sealed record NodeStatus(
 
     /// <summary>The keys that encrypt the node's disk; absent without <c>--data-key-file</c>.</summary>
     public DataKeyStatus? DataKeys { get; init; }
+
+    /// <summary>The node's injected faults; absent without <c>--enable-fault-injection</c>.</summary>
+    public NodeFaults? Faults { get; init; }
 }
 
 /// <summary>The ids of the keys on a node's disk. An id has eight hexadecimal digits.</summary>

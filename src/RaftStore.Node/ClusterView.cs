@@ -48,3 +48,6 @@ public sealed record ClusterMemberView(
 /// <param name="HeldBytes">The file offset up to which the member has acknowledged the snapshot.</param>
 /// <param name="LengthBytes">The file's length.</param>
 public readonly record struct SnapshotTransfer(long HeldBytes, long LengthBytes);
+
+/// <summary>A node's last entries, oldest first, with its state at the same moment.</summary>
+public sealed record LogEnd(RaftRole Role, long Term, long CommitIndex, IReadOnlyList<EntryId> Entries);

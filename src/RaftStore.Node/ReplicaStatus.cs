@@ -78,6 +78,12 @@ public sealed record ReplicaStatus
     /// <summary>On the leader: the voters and learners that have too little memory for the store.</summary>
     public ImmutableArray<SmallMember> SmallMembers { get; init; } = [];
 
+    /// <summary>On the leader: the members that have not responded for the minimum election timeout.</summary>
+    public ImmutableArray<NodeId> SilentMembers { get; init; } = [];
+
+    /// <inheritdoc cref="RaftNode.LastDiscard"/>
+    public DiscardedEntries? LastDiscard { get; init; }
+
     /// <summary>Why this node is quarantined; null unless its state is known to be wrong.</summary>
     public QuarantineInfo? Divergence { get; init; }
 

@@ -74,6 +74,7 @@ internal static class CommandRunner
                 "Cluster",
                 StatusCommand.Create(),
                 TopCommand.Create(),
+                EventsCommand.Create(),
                 DoctorCommand.Create(),
                 MemberCommand.Create(),
                 MemberCommand.CreateTransfer(),

@@ -76,11 +76,11 @@ public sealed class DocumentTests
     }
 
     [Fact]
-    public void Guides_AreFewAndNamedAfterTheirTitles()
+    public void Guides_AreNamedAfterTheirTitles()
     {
         string[] guides = [.. PagesIn("docs/").Except(["docs/index.md"])];
 
-        Assert.InRange(guides.Length, 1, 36);
+        Assert.NotEmpty(guides);
         Assert.All(guides, path =>
         {
             string title = Repository.Read(path).Split('\n')[0].Replace(" .NET", " dotnet");

@@ -1,3 +1,5 @@
+using System.Text.Json.Serialization.Metadata;
+
 namespace RaftStore.Client;
 
 /// <summary>Reads the cluster's status, and manages its settings, quotas, history and snapshots. Thread-safe.</summary>
@@ -12,14 +14,17 @@ public sealed class MaintenanceClient
 
     /// <summary>Gets the status of one node. The request is never sent to another endpoint.</summary>
     public Task<NodeStatus> StatusAsync(Uri endpoint, CancellationToken cancellationToken = default) =>
-        _runner.RunAsync(
-            ApiRequest.Get("/v1/status") with
-            {
-                OnlyEndpoint = endpoint,
-            },
-            ApiJson.Default.NodeStatus,
-            cancellationToken
-        );
+        ReportAsync(endpoint, "/v1/status", ApiJson.Default.NodeStatus, cancellationToken);
+
+    /// <summary>Gets what one node reports about itself.</summary>
+    internal Task<T> ReportAsync<T>(
+        Uri endpoint,
+        string path,
+        JsonTypeInfo<T> type,
+        CancellationToken cancellationToken
+    )
+        where T : class =>
+        _runner.RunAsync(ApiRequest.Get(path) with { OnlyEndpoint = endpoint }, type, cancellationToken);
 
     /// <summary>
     /// Gets the members and the leader. The request goes to the leader first, because only the leader knows the

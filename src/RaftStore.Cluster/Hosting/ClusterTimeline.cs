@@ -1,6 +1,8 @@
+using RaftStore.Node;
+
 namespace RaftStore.Cluster.Hosting;
 
-/// <summary>An election or a membership change, as this node saw it.</summary>
+/// <summary>An election, an outage, a discarded entry or a membership change, as this node saw it.</summary>
 /// <param name="Kind">The event type, as listed in <c>docs/http-api.md</c>.</param>
 /// <param name="Member">The member that the event is about.</param>
 /// <param name="Name">The member's name.</param>
@@ -13,7 +15,7 @@ internal sealed record TimelineEvent(string Kind, long Term, NodeId Member, stri
 }
 
 /// <summary>
-/// The latest elections and membership changes since this node started. One thread at a time writes; any thread may
+/// The latest events since this node started. One thread at a time writes; any thread may
 /// read.
 /// </summary>
 internal sealed class ClusterTimeline
@@ -55,16 +57,32 @@ internal sealed class ClusterTimeline
     /// <summary>Records the differences between two configurations, which may be several changes apart.</summary>
     public void MembersChanged(long term, Configuration before, Configuration now)
     {
-        AddEach("member-added", now.Members.Where(member => !before.IsMember(member.Id)));
-        AddEach("member-promoted", now.Voters.Where(member => !before.IsVoter(member.Id)));
-        AddEach("member-removed", before.Members.Where(member => !now.IsMember(member.Id)));
+        AddEach("member-added", term, now.Members.Where(member => !before.IsMember(member.Id)));
+        AddEach("member-promoted", term, now.Voters.Where(member => !before.IsVoter(member.Id)));
+        AddEach("member-demoted", term, now.Learners.Where(member => before.IsVoter(member.Id)));
+        AddEach("member-removed", term, before.Members.Where(member => !now.IsMember(member.Id)));
+    }
 
-        void AddEach(string kind, IEnumerable<Member> members)
+    /// <summary>Records which members have stopped or begun to respond to this leader.</summary>
+    public void ContactChanged(ReplicaStatus before, ReplicaStatus now)
+    {
+        if (now.Role != RaftRole.Leader)
         {
-            foreach (Member member in members)
-            {
-                Add(new TimelineEvent(kind, term, member.Id, member.Name));
-            }
+            return;
+        }
+
+        IEnumerable<NodeId> wereSilent = before.Term == now.Term ? before.SilentMembers : [];
+        AddEach("member-unreachable", now.Term, Find(now.SilentMembers.Except(wereSilent)));
+        AddEach("member-reachable", now.Term, Find(wereSilent.Except(now.SilentMembers)));
+
+        IEnumerable<Member> Find(IEnumerable<NodeId> ids) => ids.Select(now.Configuration.Find).OfType<Member>();
+    }
+
+    private void AddEach(string kind, long term, IEnumerable<Member> members)
+    {
+        foreach (Member member in members)
+        {
+            Add(new TimelineEvent(kind, term, member.Id, member.Name));
         }
     }
 }

@@ -443,4 +443,7 @@ internal static partial class NodeLog
         long term,
         long appliedIndex
     );
+
+    [LoggerMessage(2394, LogLevel.Information, "Discarded {Entries} (term {Term}, applied index {AppliedIndex})")]
+    public static partial void EntriesDiscarded(ILogger log, string entries, long term, long appliedIndex);
 }

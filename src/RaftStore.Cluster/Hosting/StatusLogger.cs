@@ -179,6 +179,17 @@ internal sealed class StatusLogger
             );
         }
 
+        if (now.LastDiscard is { } discard && !ReferenceEquals(discard, before.LastDiscard))
+        {
+            NodeLog.EntriesDiscarded(_log, TextOf(discard), now.Term, now.AppliedIndex);
+            Timeline.Add(new TimelineEvent("entries-discarded", now.Term, now.Id, _name, TextOf(discard)));
+        }
+
+        if (now.SilentMembers != before.SilentMembers)
+        {
+            Timeline.ContactChanged(before, now);
+        }
+
         NoteFiles(before, now);
         NoteSmallMembers(before, now);
         if (now.SnapshotIndex != before.SnapshotIndex)
@@ -218,6 +229,14 @@ internal sealed class StatusLogger
                 NodeLog.ZoneToleranceLowered(_log, warning, now.Term, now.AppliedIndex);
             }
         }
+    }
+
+    private static string TextOf(DiscardedEntries discard)
+    {
+        (long first, (long last, long term), bool isForSnapshot) = discard;
+        string entries = first == last ? $"entry {last}" : $"entries {first} to {last}";
+        string reason = isForSnapshot ? "the leader's snapshot replaces its log" : "the leader's log differs";
+        return $"its uncommitted {entries} (term {term}), because {reason}";
     }
 
     private static string TextOf(StepDownReason reason) =>

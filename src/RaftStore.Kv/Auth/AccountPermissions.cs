@@ -88,6 +88,10 @@ public sealed class AccountPermissions
         return observed;
     }
 
+    /// <summary>The ranges that the caller may read, or else write, in order.</summary>
+    public IEnumerable<KvRange> RangesFor(KeyAccess access) =>
+        (access == KeyAccess.Read ? Readable : Writable).Within(KvRange.From(default));
+
     /// <summary>True if the caller may read the key.</summary>
     public bool MayRead(ReadOnlySpan<byte> key) => May(key, Readable);
 

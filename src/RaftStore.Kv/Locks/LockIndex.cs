@@ -69,9 +69,10 @@ public sealed class LockIndex
     public LockClaim? Find(LockClaim claim) => _claims.TryGetValue(claim, out LockClaim? current) ? current : null;
 
     /// <summary>The holder of each lock whose name begins with a prefix, in the order of the names.</summary>
-    public IEnumerable<LockClaim> Holders(ReadOnlyMemory<byte> prefix)
+    /// <remarks>The names before <paramref name="from"/> are skipped.</remarks>
+    public IEnumerable<LockClaim> Holders(ReadOnlyMemory<byte> prefix, ReadOnlyMemory<byte> from = default)
     {
-        int position = StartOf(prefix.Span);
+        int position = Math.Max(StartOf(prefix.Span), StartOf(from.Span));
         while (position < _claims.Count && _claims[position].Name.Span.StartsWith(prefix.Span))
         {
             LockClaim holder = _claims[position];

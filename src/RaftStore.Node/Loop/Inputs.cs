@@ -29,6 +29,9 @@ internal sealed record StateCaptureInput(TaskCompletionSource<CapturedState?> Co
 /// <summary>A local request for the status of all members.</summary>
 internal sealed record ClusterStatusInput(TaskCompletionSource<ClusterView> Completion, long DeadlineMs);
 
+/// <summary>A local request for the end of the log.</summary>
+internal sealed record LogEndInput(int Count, TaskCompletionSource<LogEnd?> Completion);
+
 /// <summary>A local request to ask each member for the newest rules version that it supports.</summary>
 internal sealed record RulesVersionsInput(TaskCompletionSource<IReadOnlyDictionary<NodeId, RulesVersion>?> Completion);
 

@@ -16,6 +16,7 @@ internal sealed class ClusterStatusHandler(LoopContext context, PeerRpc rpc, App
     public override void Register(InputRouter inputs)
     {
         inputs.Add<ClusterStatusInput>(Handle);
+        inputs.Add<LogEndInput>(Handle);
         inputs.Add<ClusterStatusRequest>(Handle);
         inputs.Add<ClusterStatusResponse>(rpc.Handle);
     }
@@ -43,6 +44,12 @@ internal sealed class ClusterStatusHandler(LoopContext context, PeerRpc rpc, App
         rpc.AskStatus(context.Core.Leader, deadlineMs, response =>
             context.Respond(input.Completion, response?.View ?? LocalView())
         );
+    }
+
+    private void Handle(LogEndInput input)
+    {
+        RaftNode core = context.Core;
+        context.Respond(input.Completion, new(core.Role, core.Term, core.CommitIndex, core.LastEntries(input.Count)));
     }
 
     /// <summary>

@@ -67,7 +67,7 @@ public sealed class ZoneFailureTolerance(IReadOnlyCollection<Member> voters, IRe
             fatalNow.Length == 0
                 ? ""
                 : $" Right now it does not survive the loss of zone {JoinWithOr(fatalNow)}, "
-                    + $"because the leader cannot reach {Names(member => !isUp!(member.Id))}.";
+                    + $"because it cannot count on {Names(member => !isUp!(member.Id))}.";
         return verdict is null ? null : verdict + DescribeVotersWithoutZone() + now;
     }
 

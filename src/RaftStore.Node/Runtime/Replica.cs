@@ -205,6 +205,15 @@ public sealed class Replica
     }
 
     /// <summary>
+    /// Reads the last entries of the log; null if the node is stopping, or if too many requests are queued.
+    /// </summary>
+    public ValueTask<LogEnd?> ReadLogEndAsync(int count)
+    {
+        LogEndInput input = new(count, new(TaskCreationOptions.RunContinuationsAsynchronously));
+        return _inputs.TryAddControlRequest(input) ? new(input.Completion.Task) : default;
+    }
+
+    /// <summary>
     /// Asks every member for its newest supported rules version. Waits for responses for at most the minimum election
     /// timeout.
     /// </summary>

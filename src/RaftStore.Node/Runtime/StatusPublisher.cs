@@ -15,6 +15,9 @@ internal sealed class StatusPublisher
     /// </summary>
     private const int DiskAlarmMs = 5000;
 
+    /// <summary>How often a leader looks for silent members. It never wakes up for that.</summary>
+    private const int ContactCheckMs = 250;
+
     private readonly LoopContext _context;
     private readonly LogState _log;
     private readonly SnapshotScheduler _snapshots;
@@ -23,9 +26,13 @@ internal sealed class StatusPublisher
     // What UpdateCounters saw last.
     private NodeId _leader;
     private long _leaderTerm;
+    private long _leaderSinceMs;
     private RaftRole _role;
     private TransferAttempt? _lastTransfer;
     private ImmutableDictionary<StepDownReason, long> _transfers = ImmutableDictionary<StepDownReason, long>.Empty;
+
+    private long _contactCheckedMs;
+    private ImmutableArray<NodeId> _silentMembers = [];
 
     public StatusPublisher(LoopContext context, LogState log, SnapshotScheduler snapshots)
     {
@@ -48,6 +55,7 @@ internal sealed class StatusPublisher
     public void Publish()
     {
         UpdateCounters();
+        FindSilentMembers();
         ReplicaStatus old = _status;
         RaftNode core = _context.Core;
         long freshAsOfMs = FreshAsOfMs();
@@ -86,7 +94,9 @@ internal sealed class StatusPublisher
             && old.HasDiskAlarm == HasDiskAlarm()
             && old.DiskCompactedRevision == _context.DiskCompactedRevision
             && old.HasMemory == !_context.IsLowOnMemory
-            && old.SmallMembers == _context.SmallMembers;
+            && old.SmallMembers == _context.SmallMembers
+            && old.SilentMembers == _silentMembers
+            && ReferenceEquals(old.LastDiscard, core.LastDiscard);
         if (!hasSameState || !hasSameProgress)
         {
             _status = BuildStatus();
@@ -138,6 +148,8 @@ internal sealed class StatusPublisher
             DiskCompactedRevision = _context.DiskCompactedRevision,
             HasMemory = !_context.IsLowOnMemory,
             SmallMembers = _context.SmallMembers,
+            SilentMembers = _silentMembers,
+            LastDiscard = core.LastDiscard,
             Divergence = _context.Divergence,
             Loading = _context.Loading,
             RefusedSnapshot = _context.RefusedSnapshot,
@@ -166,6 +178,37 @@ internal sealed class StatusPublisher
         return stalenessMs >= 0 ? _context.NowMs - stalenessMs : -1;
     }
 
+    private void FindSilentMembers()
+    {
+        long nowMs = _context.NowMs;
+        if (!_context.IsLeader)
+        {
+            _silentMembers = [];
+        }
+        else if (nowMs - _contactCheckedMs >= ContactCheckMs)
+        {
+            _contactCheckedMs = nowMs;
+            NoteSilentMembers(nowMs - _leaderSinceMs);
+        }
+    }
+
+    /// <param name="ledMs">How long this node has led, and so how long a member that never responded is silent.</param>
+    private void NoteSilentMembers(long ledMs)
+    {
+        int timeoutMs = _context.Options.Raft.MinElectionTimeoutMs;
+        NodeId[] silent =
+        [
+            .. _context
+                .Core.Progress.Where(member => (member.LastContactMs < 0 ? ledMs : member.LastContactMs) > timeoutMs)
+                .Where(member => member.LastContactMs >= 0 || _context.Core.Configuration.IsVoter(member.Id))
+                .Select(member => member.Id),
+        ];
+        if (!silent.SequenceEqual(_silentMembers))
+        {
+            _silentMembers = [.. silent];
+        }
+    }
+
     private void UpdateCounters()
     {
         RaftNode core = _context.Core;
@@ -178,6 +221,7 @@ internal sealed class StatusPublisher
         if (!_leader.IsNone && core.Term != _leaderTerm)
         {
             _leaderTerm = core.Term;
+            _leaderSinceMs = _context.NowMs;
             _context.Counters.LeadersSeen++;
         }
 

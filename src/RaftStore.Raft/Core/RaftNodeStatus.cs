@@ -111,6 +111,9 @@ public sealed partial class RaftNode
     /// <summary>The last entry of the log.</summary>
     public EntryId LastEntry => _state.Log.Last;
 
+    /// <inheritdoc cref="State.CoreState.LastDiscard"/>
+    public DiscardedEntries? LastDiscard => _state.LastDiscard;
+
     /// <summary>The first entry still in memory.</summary>
     public long FirstIndex => _state.Log.Base.Index + 1;
 
@@ -165,4 +168,16 @@ public sealed partial class RaftNode
 
         return _state.Staleness.AsOfMs < 0 ? -1 : Math.Max(0, nowMs - _state.Staleness.AsOfMs);
     }
+
+    /// <summary>
+    /// The last entries of the log, oldest first. There are fewer if the older ones have left the memory.
+    /// </summary>
+    public EntryId[] LastEntries(int count) =>
+        [
+            .. Enumerable
+                .Range(1, count)
+                .Select(position => Log.Last.Index - count + position)
+                .Where(index => index >= Math.Max(1, Log.Base.Index))
+                .Select(index => new EntryId(index, Log.TermAt(index))),
+        ];
 }

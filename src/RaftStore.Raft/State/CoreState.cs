@@ -179,6 +179,9 @@ internal sealed class CoreState
     /// <summary>How many times entries were removed from the log, because of a conflict or a snapshot.</summary>
     public long Truncations { get; private set; }
 
+    /// <summary>The last removal of uncommitted entries; null if there was none.</summary>
+    public DiscardedEntries? LastDiscard { get; private set; }
+
     /// <summary>How many terms this node has entered since its commit index last advanced.</summary>
     public long TermsSinceCommit { get; private set; }
 
@@ -229,6 +232,7 @@ internal sealed class CoreState
             $"entries from {index} onwards cannot be removed: {CommitIndex} is committed"
         );
         Truncations++;
+        LastDiscard = new DiscardedEntries(index, Log.Last, IsForSnapshot: false);
         Log.TruncateFrom(index);
         _configurations.TruncatedFrom(index);
         Durability.Truncated(index);
@@ -317,6 +321,11 @@ internal sealed class CoreState
             // Discard the whole log (thesis §5.3). Disk writes in progress belong to the old log, so they must not
             // advance the durable index.
             Truncations++;
+            if (Log.Last.Index > CommitIndex)
+            {
+                LastDiscard = new DiscardedEntries(CommitIndex + 1, Log.Last, IsForSnapshot: true);
+            }
+
             Durability.Truncated(last.Index + 1);
             Durability.Covered(last.Index);
             Log.Reset(last, snapshot.ClusterTimeMs);

@@ -36,7 +36,7 @@ internal static class ApiSetup
             .AddSingleton<PrometheusExporter>()
             .AddSingleton<ServerMetrics>()
             .AddSingleton<INodeObserver, NodeTelemetry>();
-        services.AddSingleton<MemberProxy>();
+        services.AddSingleton<MemberClient>().AddSingleton<ClusterEndpoints>().AddSingleton<InspectionEndpoints>();
         OpenApiEndpoint.AddServices(services);
         services.AddStoreApi();
     }
@@ -126,9 +126,10 @@ internal static class ApiSetup
     private static void MapMachineEndpoints(WebApplication app)
     {
         app.Create<DashboardFiles>().Map(app);
-        app.Services.GetRequiredService<MemberProxy>().Map(app);
+        app.Create<DashboardEndpoints>().Map(app);
+        app.Create<MemberProxy>().Map(app);
         app.Create<UpgradeEndpoint>().Map(app);
-        app.Create<ClusterEndpoints>().Map(app);
+        app.Services.GetRequiredService<ClusterEndpoints>().Map(app);
         app.Create<FaultsEndpoint>().Map(app);
         app.Create<WelcomeEndpoint>().Map(app);
         app.Create<OpenApiEndpoint>().Map(app);

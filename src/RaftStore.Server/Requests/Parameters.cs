@@ -49,6 +49,10 @@ internal static class Parameters
         given => given.Value.ToString()
     );
 
+    public static readonly Parameter<bool?> Colons = Flag(
+        "colons",
+        "Ends a level at a colon too, not only at a slash."
+    );
     public static readonly Parameter<bool?> Reverse = Flag("reverse", "Lists in descending order.");
     public static readonly Parameter<bool?> KeysOnly = Flag("keys_only", "Omits the values.");
     public static readonly Parameter<bool?> CountOnly = Flag("count_only", "Returns only the number of keys.");
@@ -128,11 +132,7 @@ internal static class Parameters
         JsonSchemaType.String,
         "The lease to attach the key to.",
         "must be the id of a lease, a whole number other than 0.",
-        given =>
-            long.TryParse(given.Value, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out long id)
-            && id != 0
-                ? id
-                : null
+        ParseLeaseId
     );
 
     // Watches.
@@ -161,6 +161,19 @@ internal static class Parameters
         "must be a whole number above 0.",
         min: 1,
         max: int.MaxValue
+    );
+
+    public static readonly Parameter<long?> AfterLease = new(
+        "after",
+        JsonSchemaType.String,
+        "Lists only the leases with a higher id.",
+        "must be the id of a lease.",
+        ParseLeaseId
+    );
+
+    public static readonly BytesParameter Search = new(
+        "search",
+        "Lists only the locks whose name, owner or account contains this text, and counts them."
     );
 
     public static readonly Parameter<long?> ClaimLease = new(
@@ -317,6 +330,11 @@ internal static class Parameters
 
         return given.Value is "false" ? false : null;
     }
+
+    private static long? ParseLeaseId(QueryReader given) =>
+        long.TryParse(given.Value, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out long id) && id != 0
+            ? id
+            : null;
 
     private static long? ParseNumber(QueryReader given, long min, long max) =>
         Digits.TryParse(given.Value, out long number) && number >= min && number <= max ? number : null;

@@ -1,15 +1,15 @@
 import { html, render, useEffect, useErrorBoundary, useState } from './lib/preact.js';
 import { finishSignOn, get, isLoggedIn, logIn, logOut, startSignOn } from './lib/api.js';
-import { link, useAction, useRoute, useTask } from './lib/hooks.js';
-import { describeCluster } from './lib/model.js';
+import { count, time } from './lib/format.js';
+import { link, mayLeave, useAction, useRoute, useTask } from './lib/hooks.js';
 import { Monitor } from './lib/monitor.js';
 import { Backups } from './views/backups.js';
 import { Changes } from './views/changes.js';
 import { Badge, Empty, Failure } from './views/components.js';
+import { isEditing } from './views/editor.js';
 import { Keys } from './views/keys.js';
 import { Locks } from './views/locks.js';
 import { Load, Overview } from './views/overview.js';
-import { isEditing } from './views/value.js';
 
 const THEME = 'raftstore.theme';
 const PAGES = [
@@ -23,7 +23,7 @@ const PAGES = [
 
 function App({ signOnError }) {
   const [login, setLogin] = useState(signOnError && { signOnError });
-  const endSession = async () => setLogin({ signOnError: await logOut() });
+  const endSession = async reason => setLogin({ signOnError: await logOut() ?? reason });
   return login ? html`<${Login} ...${login} onDone=${() => setLogin(null)} />` : html`<${Dashboard} onLogOut=${endSession} />`;
 }
 
@@ -32,14 +32,22 @@ function Dashboard({ onLogOut }) {
   useTask(signal => {
     const started = new Monitor(() => {
       if (signal.aborted) return;
-      if (started.error?.status === 401 && !isEditing()) onLogOut();
+      if (started.error?.status === 401 && !isEditing()) onLogOut(isLoggedIn() && started.error);
       else setState({ monitor: started });
     }, signal);
   }, []);
   const route = useRoute();
   const page = PAGES.find(one => one.path === route.page) ?? PAGES[0];
-  const model = monitor?.cluster && describeCluster(monitor);
-  useEffect(() => void (document.title = [page.title, monitor?.self?.name, 'RaftStore'].filter(Boolean).join(' · ')));
+  const model = monitor?.model;
+  useEffect(() => void (document.title = [page.title, model?.own.name, 'RaftStore'].filter(Boolean).join(' · ')));
+
+  // The address may name a key, which the next person at this tab must not see.
+  const leave = () => {
+    if (!mayLeave()) return;
+    history.replaceState(null, '', location.pathname);
+    onLogOut();
+  };
+  const logInAgain = () => mayLeave() && onLogOut();
   return html`
     <header class="top">
       <a class="brand" href=${link('')}><img src="icon.svg" alt="" />RaftStore</a>
@@ -47,29 +55,26 @@ function Dashboard({ onLogOut }) {
         ${PAGES.map(one => html`<a href=${link(one.path)} aria-current=${one === page && 'page'}>${one.title}<span>${one.more}</span></a>`)}
       </nav>
       <div class="actions">
-        ${model && html`<${Health} alarms=${model.alarms} isOffline=${monitor.error} />`}
+        ${model && html`<${Health} findings=${model.findings} isOffline=${monitor.error} />`}
         <${ThemeSwitch} />
-        ${isLoggedIn() && html`<button onClick=${onLogOut}>Log out</button>`}
+        ${model?.caller.name && html`<span class="muted" title="You are logged in as this">${model.caller.name}</span>`}
+        ${isLoggedIn() && html`<button onClick=${leave}>Log out</button>`}
       </div>
     </header>
     <main class=${monitor?.error && 'offline'}>
       <h1>${page.title}</h1>
-      ${monitor?.error?.status === 401 ? html`<${LoginEnded} onLogIn=${onLogOut} />`
-        : monitor?.error && html`<${Offline} error=${monitor.error} members=${model?.members.filter(member => member !== model.self)} />`}
-      ${model && page.readsStore && model.self?.isStale !== false && html`
-        <p class="notice warn" role="status">
-          <b>This data may be stale.</b> It is the copy on ${monitor.self.name}, which ${model.self?.healthy ? 'is behind' : 'has no leader and cannot write'}.
-        </p>`}
-      ${model && page.asksMembers && !monitor.error && html`<${MissingDetails} members=${model.members} onLogIn=${onLogOut} />`}
+      ${monitor?.error?.status === 401 ? html`<${LoginEnded} onLogIn=${logInAgain} />`
+        : monitor?.error && html`<${Offline} ...${monitor} members=${model?.members.filter(member => member !== model.self)} />`}
+      ${model && page.readsStore && !monitor.error && html`<${StaleCopy} ...${model.self} />`}
+      ${model && page.asksMembers && !monitor.error && html`<${MissingDetails} ...${model} onLogIn=${logInAgain} />`}
       ${model ? html`<${Page} key=${page.path} View=${page.View} model=${model} monitor=${monitor} parameters=${route.parameters} />`
-        : !monitor?.error && html`<${Empty}>${monitor ? describeStart(monitor.self) : 'Loading…'}<//>`}
+        : !monitor?.error && html`<${Empty}>Loading…<//>`}
     </main>`;
 }
 
-/** A node without a cluster has only its health checks to show. */
-function describeStart({ name, problems }) {
-  return problems?.map(problem => `${problem.check} on ${name}. ${problem.message} ${problem.remedy}`).join(' ') || 'Loading…';
-}
+/** The pages read their own node's copy of the store. */
+const StaleCopy = ({ name, health, healthy, status }) => (!healthy || !status.leader || ['lagging', 'stalled', 'out of service'].includes(health)) && html`
+  <p class="notice warn" role="status"><b>This data may be stale.</b> It is the copy on ${name} (${health}).</p>`;
 
 /** A page that throws must not leave old data on the screen as if it were current. */
 function Page({ View, ...props }) {
@@ -77,17 +82,20 @@ function Page({ View, ...props }) {
   return error ? html`<p class="notice bad" role="alert"><b>This page failed.</b> Reload it. ${error.message}</p>` : html`<${View} ...${props} />`;
 }
 
-const Health = ({ alarms, isOffline }) => html`
-  <a href=${link('backups')} aria-live="polite">
-    <${Badge} tone=${isOffline || alarms.some(alarm => alarm.tone === 'bad') ? 'bad' : alarms.length > 0 ? 'warn' : 'good'}>
-      ${isOffline ? 'Offline' : alarms.length === 0 ? 'Healthy' : alarms.length === 1 ? '1 alarm' : `${alarms.length} alarms`}
-    <//>
-  </a>`;
+/** Counts as kvctl doctor does. */
+function Health({ findings, isOffline }) {
+  const errors = findings.filter(finding => finding.isError).length;
+  const counts = [[errors, 'error'], [findings.length - errors, 'warning']].filter(([amount]) => amount > 0).map(pair => count(...pair));
+  return html`
+    <a href=${link('backups')} aria-live="polite">
+      <${Badge} tone=${isOffline || errors > 0 ? 'bad' : findings.length > 0 ? 'warn' : 'good'}>${isOffline ? 'Offline' : counts.join(', ') || 'Healthy'}<//>
+    </a>`;
+}
 
 /** A page that came over https links to no http address, where its user would log in without TLS. */
-const Offline = ({ error, members = [] }) => html`
+const Offline = ({ error, seenAt, members = [] }) => html`
   <p class="notice bad" role="alert">
-    <b>${error.message}</b> This page is out of date, and keeps retrying.
+    <b>${error.message}</b> This page is out of date${seenAt && ` since ${time(seenAt)}`}, and keeps retrying.
     ${members.filter(member => RegExp(`^(https:|${location.protocol})//`).test(member.client))
       .map(member => html` <a href="${member.client}/ui/">Open ${member.name}</a>`)}
   </p>`;
@@ -98,15 +106,11 @@ const LoginEnded = ({ onLogIn }) => html`
     <b>Your login has ended, and your edit is not saved.</b> Copy it before you log in again. <button onClick=${onLogIn}>Log in</button>
   </p>`;
 
-/** Explains gaps in the tables and plots. A member that is down has an alarm instead. */
-function MissingDetails({ members, onLogIn }) {
-  const missing = members.filter(member => member.error && (member.healthy || member.isHidden));
-  return missing.length > 0 && html`
-    <p class="notice warn" role="status">
-      <b>No details of ${missing.map(member => member.name).join(', ')}.</b> ${missing[0].error.message}
-      ${missing[0].error.status === 401 && html` <button onClick=${onLogIn}>Log in</button>`}
-    </p>`;
-}
+/** A node cannot pass a client certificate on to the other members. */
+const MissingDetails = ({ members, onLogIn }) => !isLoggedIn() && members.some(member => member.isDenied) && html`
+  <p class="notice warn" role="status">
+    <b>No details of ${members.filter(member => member.isDenied).map(member => member.name).join(', ')}.</b> <button onClick=${onLogIn}>Log in</button>
+  </p>`;
 
 function ThemeSwitch() {
   const toggle = () => {

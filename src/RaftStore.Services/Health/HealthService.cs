@@ -114,7 +114,7 @@ internal sealed class HealthService(
                 LinearizableRead,
                 OutOfService,
                 FindMissingQuorum,
-                "Start the voters that are down. Check the network between the peer addresses, the peer certificates, and its log.",
+                "It needs a majority of the voters. kvctl status shows whether they are down or cut off.",
                 RequestKind.Linearizable
             ),
             new(

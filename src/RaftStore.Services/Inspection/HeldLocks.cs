@@ -1,5 +1,6 @@
 using System.Text;
 using RaftStore.Kv;
+using RaftStore.Kv.History;
 
 namespace RaftStore.Services.Inspection;
 
@@ -29,6 +30,11 @@ internal sealed record HeldLock(string Name, IReadOnlyList<LockClaimant> Claiman
 /// <param name="SinceMs">When the key was last written, in milliseconds since 1970; 0 if that is unknown.</param>
 internal sealed record LockClaimant(LockClaim Claim, string Owner, long SinceMs);
 
+/// <summary>A page of locks.</summary>
+/// <param name="Next">The name at which the next page begins; null on the last page.</param>
+/// <param name="Matches">The locks on this page and on all later ones; null unless all were counted.</param>
+internal sealed record LockPage(List<HeldLock> Locks, ReadOnlyMemory<byte>? Next, int? Matches);
+
 /// <summary>Describes the locks that a reader may see.</summary>
 internal static class HeldLocks
 {
@@ -36,40 +42,50 @@ internal static class HeldLocks
     private const int MaxClaims = 11;
 
     /// <summary>
-    /// The maximum number of locks that one request examines. The limit keeps a scan of the locks short.
+    /// A page ends at the next visible lock once it has examined this many, which keeps a request short.
     /// </summary>
     private const int MaxExamined = 50_000;
 
     /// <summary>Lists the locks whose names begin with a prefix, up to a limit.</summary>
-    /// <param name="more">True if the list may be incomplete.</param>
-    public static List<HeldLock> List(KvReader reader, byte[] prefix, int limit, out bool more)
+    /// <param name="from">The first name to consider; empty for the first page.</param>
+    /// <param name="search">
+    /// What the name, or the holder's owner or account, must contain. Unless it is null, the later matches are counted.
+    /// </param>
+    public static LockPage List(KvReader reader, byte[] prefix, byte[] from, int limit, string? search)
     {
         List<HeldLock> locks = [];
+        ReadOnlyMemory<byte>? next = null;
         int examined = 0;
-        more = true;
-        foreach (LockClaim holder in reader.View.Locks.Holders(prefix))
+        int matches = 0;
+        foreach (LockClaim holder in reader.View.Locks.Holders(prefix, from))
         {
-            examined++;
-            if (examined > MaxExamined)
+            bool isVisible = !reader.View.Hides(LockClaim.RangeOf(holder.Name.Span));
+
+            // A cursor must not reveal the name of a hidden lock.
+            if (++examined > MaxExamined && isVisible)
             {
-                return locks;
+                return new LockPage(locks, next ?? holder.Name, Matches: null);
             }
 
-            if (reader.View.Hides(LockClaim.RangeOf(holder.Name.Span)))
+            if (!isVisible || (search is { Length: > 0 } && !Matches(reader, holder, search)))
             {
                 continue;
             }
 
-            if (locks.Count == limit)
+            if (++matches <= limit)
             {
-                return locks;
+                locks.Add(Find(reader, holder.Name.Span)!);
+                continue;
             }
 
-            locks.Add(Find(reader, holder.Name.Span)!);
+            next ??= holder.Name;
+            if (search is null)
+            {
+                break;
+            }
         }
 
-        more = false;
-        return locks;
+        return new LockPage(locks, next, search is null ? null : matches);
     }
 
     /// <summary>Describes one lock; null if it is free.</summary>
@@ -80,6 +96,15 @@ internal static class HeldLocks
         LockIndex locks = reader.View.Locks;
         LockClaimant[] claimants = [.. locks.Queue(name).Take(MaxClaims).Select(claim => Describe(reader, claim))];
         return claimants.Length == 0 ? null : new HeldLock(Shorten(name), claimants, locks.QueueLength(name) - 1);
+    }
+
+    private static bool Matches(KvReader reader, LockClaim holder, string search)
+    {
+        string account = reader.View.AuthorOf(reader.View.Table<LeasesView>().Find(holder.Lease)!.Owner).Name;
+        return $"{Shorten(holder.Name.Span)}\n{Describe(reader, holder).Owner}\n{account}".Contains(
+            search,
+            StringComparison.OrdinalIgnoreCase
+        );
     }
 
     /// <summary>etcd's clients may choose names as long as keys, which would make a list huge.</summary>

@@ -5,7 +5,7 @@ using RaftStore.Services.Overload;
 
 namespace RaftStore.Services.Inspection;
 
-/// <summary>A key, or a prefix that ends with <c>/</c>.</summary>
+/// <summary>A key, or a prefix that ends with a separator.</summary>
 /// <param name="Bytes">The size of the current keys and values; null if it was not measured.</param>
 internal sealed record PrefixNode(byte[] Key, bool IsPrefix, long Keys, long? Bytes);
 
@@ -13,7 +13,7 @@ internal sealed record PrefixNode(byte[] Key, bool IsPrefix, long Keys, long? By
 internal sealed record PrefixUsage(long Revision, long Keys, long Bytes, IReadOnlyList<PrefixNode> Largest);
 
 /// <summary>
-/// Shows keys as a tree, with <c>/</c> as the separator. The caller must be allowed to read the whole prefix.
+/// Shows keys as a tree. The caller must be allowed to read the whole prefix.
 /// Thread-safe.
 /// </summary>
 internal sealed class KeyTreeService(TimeProvider time) : IDisposable
@@ -41,6 +41,7 @@ internal sealed class KeyTreeService(TimeProvider time) : IDisposable
     /// </summary>
     /// <param name="revision">A readable revision above 0.</param>
     /// <param name="from">The first key to consider; empty for the first page.</param>
+    /// <param name="splitsAtColons">True if <c>:</c> ends a level, as <c>/</c> always does.</param>
     /// <returns>
     /// The entries, and the value of <paramref name="from"/> for the next page, which is null on the last page.
     /// </returns>
@@ -50,6 +51,7 @@ internal sealed class KeyTreeService(TimeProvider time) : IDisposable
         byte[] prefix,
         byte[] from,
         int limit,
+        bool splitsAtColons,
         Func<ScanTimeSlice> nextSlice
     )
     {
@@ -67,7 +69,7 @@ internal sealed class KeyTreeService(TimeProvider time) : IDisposable
                 break;
             }
 
-            (int length, bool isPrefix) = LevelOf(first.Key, prefix.Length);
+            (int length, bool isPrefix) = LevelOf(first.Key, prefix.Length, splitsAtColons);
             byte[] name = first.Key[..length];
             if (entries.Count == limit || bytes >= MaxPageBytes)
             {
@@ -128,7 +130,7 @@ internal sealed class KeyTreeService(TimeProvider time) : IDisposable
         RangeQuery one = all with { Limit = 1, KeysOnly = true };
         ReadOnlySpan<byte> first = reader.Read(one).Items().FirstOrDefault().Key.Span;
         ReadOnlySpan<byte> last = reader.Read(one with { IsDescending = true }).Items().FirstOrDefault().Key.Span;
-        int shared = first[..first.CommonPrefixLength(last)].LastIndexOf((byte)'/') + 1;
+        int shared = first[..first.CommonPrefixLength(last)].LastIndexOfAny("/:"u8) + 1;
         LargestPrefixTracker parts = new(Math.Max(shared, range.Start.Length));
         RangeCursor cursor = reader.Read(all);
         while (!cursor.VisitSlice(parts.Add))
@@ -158,13 +160,13 @@ internal sealed class KeyTreeService(TimeProvider time) : IDisposable
     }
 
     /// <summary>
-    /// Finds the end of the path segment that follows the prefix in a key. The segment ends at the next slash, or at
-    /// the end of the key.
+    /// Finds the end of the path segment that follows the prefix in a key. The segment ends at the next separator, or
+    /// at the end of the key.
     /// </summary>
-    private static (int Length, bool IsPrefix) LevelOf(ReadOnlySpan<byte> key, int prefixLength)
+    private static (int Length, bool IsPrefix) LevelOf(ReadOnlySpan<byte> key, int prefixLength, bool splitsAtColons)
     {
-        int slash = key[prefixLength..].IndexOf((byte)'/');
-        return slash >= 0 ? (prefixLength + slash + 1, true) : (key.Length, false);
+        int separator = key[prefixLength..].IndexOfAny(splitsAtColons ? "/:"u8 : "/"u8);
+        return separator >= 0 ? (prefixLength + separator + 1, true) : (key.Length, false);
     }
 
     private PrefixUsage? FindCached(byte[] prefix, long revision) =>
@@ -200,7 +202,7 @@ internal sealed class KeyTreeService(TimeProvider time) : IDisposable
             if (!_level.IsPrefix || !item.Key.StartsWith(_name.AsSpan(0, _level.Length)))
             {
                 EndPart();
-                _level = LevelOf(item.Key, prefixLength);
+                _level = LevelOf(item.Key, prefixLength, splitsAtColons: true);
                 item.Key[.._level.Length].CopyTo(_name);
             }
 

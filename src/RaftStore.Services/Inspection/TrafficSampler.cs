@@ -16,6 +16,12 @@ internal readonly record struct SampledKey(string Latin1, bool IsPrefix)
 
     public KvRange ToRange() => IsPrefix ? KvRange.Prefix(ToBytes()) : KvRange.Only(ToBytes());
 
+    /// <summary>The prefix one level up, which is the empty one at the top; null for that itself.</summary>
+    public SampledKey? Parent =>
+        Latin1.Length == 0
+            ? null
+            : new(Latin1[..(Latin1.AsSpan(0, Latin1.Length - 1).LastIndexOfAny('/', ':') + 1)], IsPrefix: true);
+
     public static SampledKey Of(KvRange range)
     {
         ReadOnlySpan<byte> start = range.Start.Span;
@@ -62,29 +68,34 @@ internal sealed class TrafficSampler(TimeProvider time)
     internal const int MaxSamplesPerSecond = 2000;
 
     /// <summary>
-    /// How many keys, and how many clients, the sampler counts at a time. With this many counters, the sampler finds
-    /// every key or client that accounts for over 0.4% of the accesses.
+    /// How many keys and prefixes, and how many clients, the sampler counts at a time. Among keys of four levels, it
+    /// finds every key or prefix that accounts for over 0.5% of the accesses.
     /// </summary>
-    internal const int Counters = 256;
+    internal const int Counters = 1024;
+
+    /// <summary>A shorter window has too few samples, so the previous one is reported instead.</summary>
+    private static readonly TimeSpan MinWindowLength = TimeSpan.FromSeconds(1);
 
     private readonly Lock _gate = new();
     private volatile SamplingWindow? _current;
     private TrafficEstimate? _previous;
     private long _lastRead;
 
-    /// <summary>Decides whether to sample a request.</summary>
+    /// <summary>
+    /// Decides whether to sample a request, and then counts it for its client, even if it has no key.
+    /// </summary>
     /// <returns>
     /// An observer for the request's permission checks (<see cref="AccountPermissions.WithObserver"/>); null if the
     /// request is not sampled.
     /// </returns>
-    public Action<KvRange, KeyAccess>? Sample(in Caller caller) =>
+    public Action<KvRange, KeyAccess>? Sample(in Caller caller, bool isWrite) =>
         _current is { } window && Random.Shared.Next(window.Stride) == 0 && caller.Account != AuthAccount.ClusterNumber
-            ? Observe(window, new SampledClient(caller.Name, caller.From))
+            ? Observe(window, new SampledClient(caller.Name, caller.From), isWrite)
             : null;
 
     /// <summary>
-    /// Returns the last complete window, or the current window if none is complete yet. Calling this method turns
-    /// sampling on, or postpones the time at which sampling stops.
+    /// Returns the current window, or the previous one if the current one has only just begun. Calling this method
+    /// turns sampling on, or postpones the time at which sampling stops.
     /// </summary>
     public TrafficEstimate Read()
     {
@@ -108,11 +119,13 @@ internal sealed class TrafficSampler(TimeProvider time)
                 _current = new SamplingWindow(now, stride: 1 + (int)(requestsPerSecond / MaxSamplesPerSecond));
             }
 
-            return _previous ?? window.Summarize(age);
+            return _previous is not null && (window != _current || age < MinWindowLength)
+                ? _previous
+                : window.Summarize(age);
         }
     }
 
-    private Action<KvRange, KeyAccess>? Observe(SamplingWindow window, SampledClient client)
+    private Action<KvRange, KeyAccess>? Observe(SamplingWindow window, SampledClient client, bool isWrite)
     {
         lock (_gate)
         {
@@ -124,6 +137,7 @@ internal sealed class TrafficSampler(TimeProvider time)
             }
 
             window.Requests++;
+            window.Clients.Add((client, isWrite));
         }
 
         (SampledKey, bool)? last = null;
@@ -133,11 +147,21 @@ internal sealed class TrafficSampler(TimeProvider time)
             (SampledKey Key, bool IsWrite) next = (SampledKey.Of(range), access == KeyAccess.Write);
             lock (_gate)
             {
-                if (last != next)
+                if (last == next)
                 {
-                    last = next;
-                    window.Keys.Add(next);
+                    return;
+                }
+
+                // The request itself has counted for its first key.
+                if (last is not null)
+                {
                     window.Clients.Add((client, next.IsWrite));
+                }
+
+                last = next;
+                for (SampledKey? level = next.Key; level is { } key; level = key.Parent)
+                {
+                    window.Keys.Add((key, next.IsWrite));
                 }
             }
         };
@@ -157,7 +181,8 @@ internal sealed class TrafficSampler(TimeProvider time)
 
         public HeavyHitters<(SampledClient Item, bool IsWrite)> Clients { get; } = new(Counters);
 
-        public TrafficEstimate Summarize(TimeSpan age) => new((long)age.TotalMilliseconds, Rank(Keys), Rank(Clients));
+        public TrafficEstimate Summarize(TimeSpan age) =>
+            new((long)age.TotalMilliseconds, HotSpots.Find(Rank(Keys)), Rank(Clients));
 
         /// <summary>
         /// Estimates the totals from the samples. Items with a single sample are omitted as noise, unless every request

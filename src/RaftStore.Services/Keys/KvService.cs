@@ -649,7 +649,7 @@ internal sealed class KvService(
             KvCommand.VisitKeys(guarded, audit.Note);
         }
 
-        if (traffic.Sample(call.Caller) is { } observer)
+        if (traffic.Sample(call.Caller, isWrite: true) is { } observer)
         {
             KvCommand.VisitKeys(unguarded, observer);
         }
@@ -704,7 +704,7 @@ internal sealed class KvService(
         // The audit log and the traffic sampler learn a read's keys by observing its permission checks. So for them,
         // the view is restricted even if authentication is off.
         Action<KvRange, KeyAccess>? observer = constraints is { ReadsKeys: true, IsInspection: false }
-            ? traffic.Sample(call.Caller)
+            ? traffic.Sample(call.Caller, isWrite: false)
             : null;
         if (view?.Table<AuthView>() is { } rules && (rules.IsEnabled || call.Audit is not null || observer is not null))
         {

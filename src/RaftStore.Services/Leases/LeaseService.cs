@@ -2,6 +2,7 @@ using RaftStore.Kv;
 using RaftStore.Node;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
+using RaftStore.Services.Inspection;
 using RaftStore.Services.Keys;
 using RaftStore.Services.Overload;
 using RaftStore.Services.Status;
@@ -29,6 +30,7 @@ internal sealed class LeaseService
     private readonly LocalNode _host;
     private readonly KvService _store;
     private readonly Authorizer _permissions;
+    private readonly TrafficSampler _traffic;
 
     // Each batcher combines one step of many concurrent requests: the read before the permission check, the renewal in
     // memory, the renewal through the log, and the query for the remaining time.
@@ -43,11 +45,12 @@ internal sealed class LeaseService
     /// </summary>
     private volatile bool _isTooSlow;
 
-    public LeaseService(LocalNode host, KvService store, Authorizer permissions)
+    public LeaseService(LocalNode host, KvService store, Authorizer permissions, TrafficSampler traffic)
     {
         _host = host;
         _store = store;
         _permissions = permissions;
+        _traffic = traffic;
         _catchingUp = new LeaseBatcher<Problem?>(host.Supervisor, CatchUpAsync);
         _inMemory = new LeaseBatcher<KvResult?>(host.Supervisor, RenewInMemoryAsync);
         _logged = new LeaseBatcher<ChangeOutcome>(host.Supervisor, RenewInLogAsync);
@@ -89,6 +92,7 @@ internal sealed class LeaseService
             return new ChangeOutcome(default, refused);
         }
 
+        _traffic.Sample(call.Caller, isWrite: true);
         if (CanRenewInMemory(id))
         {
             KvResult? renewed = await _inMemory.AddAsync(id, call.Caller.Connection);

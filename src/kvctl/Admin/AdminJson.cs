@@ -36,6 +36,7 @@ internal sealed record StatusOutput(
     [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string? Leader,
     long Term,
     long CommitIndex,
+    FaultTolerance FaultTolerance,
     IReadOnlyList<ZoneStatus>? Zones,
     string? ZoneSummary,
     IEnumerable<MemberStatusOutput> Members,
@@ -68,7 +69,8 @@ internal sealed record MemberStatusOutput(
     int? RulesVersion,
     int? MaxRulesVersion,
     NodeStateHash? StateHash,
-    DataKeyStatus? DataKeys
+    DataKeyStatus? DataKeys,
+    IReadOnlyList<LogEntryInfo>? Log
 );
 
 [JsonSourceGenerationOptions(

@@ -1,4 +1,5 @@
 using RaftStore.Client;
+using RaftStore.Cluster.Diagnostics;
 using RaftStore.Contracts;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
@@ -316,7 +317,7 @@ internal static class MemberCommand
         bool needsToken = false;
         try
         {
-            rows = (await ClusterView.TakeAsync(session, cancellationToken)).Rows;
+            rows = (await SessionSurveyor.TakeAsync(session, cancellationToken)).Rows;
             needsToken = await session.Client.Auth.IsEnabledAsync(cancellationToken);
         }
         catch (RaftStoreException)

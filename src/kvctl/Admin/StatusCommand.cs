@@ -1,3 +1,4 @@
+using RaftStore.Cluster.Diagnostics;
 using RaftStore.Contracts;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
@@ -30,36 +31,50 @@ internal static class StatusCommand
             "--wide",
             "Also show terms, log positions, keys, state hashes and the use of memory."
         );
+        var log = new FlagOption(
+            "--log",
+            "Also show each member's term and the end of its Raft log. This needs the permission metrics."
+        );
         var command = new Command(
             "status",
-            "Shows the members and their health. That includes their role, zone, lag and version, and which zone's loss the "
+            "Shows the members and their health. That includes their role, zone, lag and version, and which failures the "
                 + "cluster survives. -o json has everything. Exits with 4 if there is no leader."
         )
         {
             wide,
+            log,
         };
         command.SetAction(isWrite: false, (session, cancellationToken) =>
-            RunAsync(session, wide.GetValue(session), cancellationToken)
+            RunAsync(session, wide.GetValue(session), log.GetValue(session), cancellationToken)
         );
         return command;
     }
 
-    private static async Task<int> RunAsync(Session session, bool isWide, CancellationToken cancellationToken)
+    private static async Task<int> RunAsync(
+        Session session,
+        bool isWide,
+        bool showsLogs,
+        CancellationToken cancellationToken
+    )
     {
-        ClusterView view = await ClusterView.TakeAsync(session, cancellationToken);
+        ClusterSurvey view = await SessionSurveyor.TakeAsync(session, cancellationToken);
         if (!view.HasReachableNode && !session.IsJson)
         {
-            return view.ReportUnreachable(session, "status");
+            return SessionSurveyor.ReportUnreachable(session, view, "status");
         }
 
+        (string Name, LogTail Tail)[] logs = showsLogs
+            ? await SessionSurveyor.GatherAsync(session, view, "/v1/log", ApiJson.Default.LogTail, cancellationToken)
+            : [];
         if (session.IsJson)
         {
-            session.Print(Json.Line(ToOutput(view), AdminJson.Default.StatusOutput));
+            session.Print(Json.Line(ToOutput(view, [.. logs.Select(log => log.Tail)]), AdminJson.Default.StatusOutput));
         }
         else
         {
             session.Print(view.Headline + "\n");
             PrintTable(session, view, isWide);
+            session.PrintWrapped(TerminalEscaper.Line(Resilience.Of(view).Summary));
             PlacementFormatter.PrintSummary(session, view.Cluster);
             if (isWide)
             {
@@ -67,13 +82,14 @@ internal static class StatusCommand
             }
 
             PrintDataKeys(session, view);
+            PrintLogs(session, [.. logs.Select(log => log.Tail)]);
             LearnerNotes.Print(session, view.Cluster);
         }
 
         return Diagnose(session, view);
     }
 
-    private static void PrintTable(Session session, ClusterView view, bool isWide)
+    private static void PrintTable(Session session, ClusterSurvey view, bool isWide)
     {
         string[] headings = Headings(view);
         string[] Shown(string[] cells) =>
@@ -88,11 +104,31 @@ internal static class StatusCommand
         );
     }
 
+    private static void PrintLogs(Session session, LogTail[] logs)
+    {
+        if (logs.Length == 0)
+        {
+            return;
+        }
+
+        session.Print("\n");
+        TablePrinter.Print(
+            session.Io,
+            ["member", "role", "term", "end of the log"],
+            logs.Select(log =>
+                new[] { log.Name, log.Role, $"{log.Term}", string.Join(' ', log.Entries.Select(Describe)) }
+            )
+        );
+        session.PrintWrapped("An entry is INDEX:TERM. With ?, the member does not know it to be committed.");
+
+        static string Describe(LogEntryInfo entry) => $"{entry.Index}:{entry.Term}{(entry.Committed ? "" : "?")}";
+    }
+
     /// <summary>
     /// Prints the memory use of the member that is closest to its budget. Showing one member is enough, because all
     /// members hold the same keys.
     /// </summary>
-    private static void PrintMemory(Session session, ClusterView view)
+    private static void PrintMemory(Session session, ClusterSurvey view)
     {
         MemberRow? fullest = view
             .Rows.Where(row => row.Status?.Memory is { LimitBytes: > 0, Parts: not null })
@@ -114,7 +150,7 @@ internal static class StatusCommand
     /// <summary>
     /// Prints which data keys each member still needs. A member that does not respond may still need any key.
     /// </summary>
-    private static void PrintDataKeys(Session session, ClusterView view)
+    private static void PrintDataKeys(Session session, ClusterSurvey view)
     {
         if (view.Rows.All(row => row.Status?.DataKeys is null))
         {
@@ -162,7 +198,7 @@ internal static class StatusCommand
     /// <summary>
     /// Prints the problems, and returns the exit code. It is 0 if the cluster serves, even if some members do not.
     /// </summary>
-    private static int Diagnose(Session session, ClusterView view)
+    private static int Diagnose(Session session, ClusterSurvey view)
     {
         foreach (Finding finding in Diagnosis.Faults(view))
         {
@@ -188,7 +224,7 @@ internal static class StatusCommand
         return view.ForeignNodes.Count > 0 && session.ClusterId is null ? ExitCode.Usage : ExitCode.Ok;
     }
 
-    private static string[] Headings(ClusterView view) =>
+    private static string[] Headings(ClusterSurvey view) =>
         [
             "member",
             "address",
@@ -206,7 +242,7 @@ internal static class StatusCommand
             "health",
         ];
 
-    private static string[] Cells(MemberRow row, ClusterView view)
+    private static string[] Cells(MemberRow row, ClusterSurvey view)
     {
         NodeStatus? status = row.RunningStatus;
 
@@ -236,15 +272,16 @@ internal static class StatusCommand
         ];
     }
 
-    private static StatusOutput ToOutput(ClusterView view) =>
+    private static StatusOutput ToOutput(ClusterSurvey view, LogTail[] logs) =>
         new(
             view.ClusterId,
             view.Leader is { Length: > 0 } leader ? leader : null,
             view.Term,
             view.CommitIndex,
+            Resilience.Of(view),
             view.Cluster?.Zones,
             view.Cluster?.Zones is null ? null : view.Cluster.ZoneSummary,
-            view.Rows.Select(row => ToOutput(row, view.CommitIndex)),
+            view.Rows.Select(row => ToOutput(row, view.CommitIndex, Array.Find(logs, log => log.Name == row.Name))),
             OtherClusters: view.ForeignNodes.Count == 0
                 ? null
                 : Json.Element(json =>
@@ -256,7 +293,7 @@ internal static class StatusCommand
                 })
         );
 
-    private static MemberStatusOutput ToOutput(MemberRow row, long commitIndex) =>
+    private static MemberStatusOutput ToOutput(MemberRow row, long commitIndex, LogTail? log) =>
         new(
             row.Status?.Id ?? row.Member?.Id,
             row.Name,
@@ -288,7 +325,8 @@ internal static class StatusCommand
             row.Status?.RulesVersion,
             row.MaxRulesVersion,
             StateHash: row.Status?.StateHash is { Index: > 0, Hash: not null } hash ? hash : null,
-            row.Status?.DataKeys
+            row.Status?.DataKeys,
+            log?.Entries
         );
 
     private static string? AlarmOf(NodeQuota? quota)

@@ -1,4 +1,6 @@
 using System.Diagnostics;
+using RaftStore.Client;
+using RaftStore.Cluster.Diagnostics;
 using RaftStore.Contracts;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
@@ -8,6 +10,9 @@ namespace RaftStore.Kvctl.Admin;
 /// <summary><c>kvctl top</c>: shows the load of every member in a table that refreshes periodically.</summary>
 internal static class TopCommand
 {
+    /// <summary>How many keys and clients to name, so that a terminal of 24 lines shows the busiest.</summary>
+    private const int MaxRanked = 5;
+
     /// <summary>Moves the terminal's cursor to the top left, and clears what is below.</summary>
     private static ReadOnlySpan<byte> ClearScreen => "\e[H\e[J"u8;
 
@@ -44,8 +49,9 @@ internal static class TopCommand
         var command = new Command(
             "top",
             "Shows every member's load, live. It updates these figures until you press Ctrl-C: writes per second, how far it is "
-                + "behind the leader, how long its disk takes to sync the log, its resident memory, keys, and the size of their data. Below the "
-                + "table, it names the clients whose requests wait in an overloaded member's fair queues."
+                + "behind the leader, how long its disk takes to sync the log, its resident memory, keys, and the size of their data. With the "
+                + "permission metrics, it also names the hottest keys and prefixes, the busiest clients, and those "
+                + "whose requests wait in an overloaded member's fair queues."
         )
         {
             interval,
@@ -75,18 +81,20 @@ internal static class TopCommand
         CancellationToken cancellationToken
     )
     {
-        ClusterView view = await ClusterView.TakeAsync(session, cancellationToken);
+        ClusterSurvey view = await SessionSurveyor.TakeAsync(session, cancellationToken);
         if (!view.HasReachableNode)
         {
-            return view.ReportUnreachable(session, "top");
+            return SessionSurveyor.ReportUnreachable(session, view, "top");
         }
 
+        // The members begin to sample with this request.
+        await GetTrafficAsync(session, view, cancellationToken);
         for (int i = 1; ; i++)
         {
             long start = Stopwatch.GetTimestamp();
             Dictionary<string, long> before = RevisionsIn(view);
             await Task.Delay(i == 1 && pause > FirstInterval ? FirstInterval : pause, cancellationToken);
-            view = await ClusterView.TakeAsync(session, cancellationToken);
+            view = await SessionSurveyor.TakeAsync(session, cancellationToken);
             TimeSpan elapsed = Stopwatch.GetElapsedTime(start);
             if (session.Io.IsOutputTerminal)
             {
@@ -100,6 +108,7 @@ internal static class TopCommand
                 view.Rows.Select(row => Cells(row, view, before, elapsed)),
                 OptionalColumns
             );
+            PrintTraffic(session, await GetTrafficAsync(session, view, cancellationToken));
             foreach (MemberRow row in view.Rows.Where(row => row.Status?.Queued is { Count: > 0 }))
             {
                 IEnumerable<string> clients = row.Status!.Queued!.Select(one =>
@@ -117,17 +126,74 @@ internal static class TopCommand
         }
     }
 
+    /// <returns>Null without the permission.</returns>
+    private static async Task<TrafficReport?> GetTrafficAsync(
+        Session session,
+        ClusterSurvey view,
+        CancellationToken cancellationToken
+    )
+    {
+        try
+        {
+            (string, TrafficReport Report)[] reports = await SessionSurveyor.GatherAsync(
+                session,
+                view,
+                "/v1/traffic",
+                ApiJson.Default.TrafficReport,
+                cancellationToken
+            );
+            return ClusterActivity.MergeTraffic(reports.Select(one => one.Report));
+        }
+        catch (RaftStoreException failure) when (failure.IsDenied)
+        {
+            return null;
+        }
+    }
+
+    private static void PrintTraffic(Session session, TrafficReport? traffic)
+    {
+        if (traffic is not { Clients.Count: > 0 })
+        {
+            session.Print(
+                traffic is null ? "Keys and clients need the permission metrics.\n" : "No requests were sampled.\n"
+            );
+            return;
+        }
+
+        Print("hottest keys", traffic.Keys.Select(key => Cells(NameOf(key), key)));
+        if (traffic.Hidden > 0)
+        {
+            session.Print($"  and {Rate(traffic.Hidden)}/s for keys that you may not read\n");
+        }
+
+        Print(
+            "busiest clients",
+            traffic.Clients.Select(client => Cells($"{client.Name} {client.Address}".Trim(), client))
+        );
+
+        void Print(string heading, IEnumerable<string[]> rows)
+        {
+            session.Print("\n");
+            TablePrinter.Print(session.Io, [heading, "reads/s", "writes/s"], rows.Take(MaxRanked));
+        }
+
+        string Rate(long count) => $"{1000.0 * count / traffic.DurationMs:0.#}";
+        string[] Cells(string name, Accesses accesses) => [name, Rate(accesses.Reads), Rate(accesses.Writes)];
+        static string NameOf(HotKey key) =>
+            key.Key.Length == 0 ? "other keys" : TerminalEscaper.Line(key.Key) + (key.IsPrefix ? "…" : "");
+    }
+
     /// <summary>
     /// The store's revision on each node. A status without the number of keys is skipped, because a node that loads a
     /// snapshot omits its revision too.
     /// </summary>
-    private static Dictionary<string, long> RevisionsIn(ClusterView view) =>
+    private static Dictionary<string, long> RevisionsIn(ClusterSurvey view) =>
         view
             .Rows.Where(row => row.Status?.Keys is not null)
             .DistinctBy(row => row.Address)
             .ToDictionary(row => row.Address!, row => row.Status!.Revision);
 
-    private static string[] Cells(MemberRow row, ClusterView view, Dictionary<string, long> before, TimeSpan elapsed)
+    private static string[] Cells(MemberRow row, ClusterSurvey view, Dictionary<string, long> before, TimeSpan elapsed)
     {
         NodeStatus? status = row.RunningStatus;
         string writes = "";

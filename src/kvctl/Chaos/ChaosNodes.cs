@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Net.Security;
 using RaftStore.Client;
+using RaftStore.Cluster.Diagnostics;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 
@@ -51,7 +52,7 @@ internal sealed class ChaosNodes
     /// <exception cref="RaftStoreException">No node responds, or the leader is needed and there is none.</exception>
     public static async Task<ChaosNodes> FindAsync(Session session, CancellationToken cancellationToken)
     {
-        ClusterView view = await ClusterView.TakeAsync(session, cancellationToken);
+        ClusterSurvey view = await SessionSurveyor.TakeAsync(session, cancellationToken);
         if (view.Cluster is null)
         {
             // No node returned the members. Request the member list again, so that the client throws an exception that

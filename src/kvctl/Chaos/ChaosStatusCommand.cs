@@ -1,4 +1,5 @@
 using RaftStore.Client;
+using RaftStore.Cluster.Diagnostics;
 using RaftStore.Contracts;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
@@ -72,26 +73,6 @@ internal static class ChaosStatusCommand
         }
     }
 
-    private static string Describe(NodeFaults faults)
-    {
-        List<string> parts =
-        [
-            .. faults.To.Select(fault => Describe("to", fault)),
-            .. faults.From.Select(fault => Describe("from", fault)),
-        ];
-        if (faults.StallLogMs > 0)
-        {
-            parts.Add($"log writes wait {faults.StallLogMs} ms");
-        }
-
-        if (faults.TickFactor != 1)
-        {
-            parts.Add($"clock x {faults.TickFactor}");
-        }
-
-        return parts.Count == 0 ? "none" : string.Join("; ", parts);
-    }
-
-    private static string Describe(string direction, PeerFault fault) =>
-        fault.Drop ? $"{direction} {fault.Peer} lost" : $"{direction} {fault.Peer} {fault.DelayMs} ms late";
+    private static string Describe(NodeFaults faults) =>
+        InjectedFaults.Describe(faults) is { Length: > 0 } text ? text : "none";
 }

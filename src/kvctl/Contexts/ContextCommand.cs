@@ -1,3 +1,4 @@
+using RaftStore.Cluster.Diagnostics;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 
@@ -35,7 +36,7 @@ internal static class ContextCommand
                 throw new UsageException("the cluster's address is missing; add --endpoints URL,…");
             }
 
-            ClusterView view = await ClusterView.TakeAsync(session, cancellationToken);
+            ClusterSurvey view = await SessionSurveyor.TakeAsync(session, cancellationToken);
             if (view.ForeignNodes.Count > 0)
             {
                 throw new UsageException(

@@ -3,6 +3,7 @@ using System.IO.Compression;
 using System.Net;
 using System.Net.Sockets;
 using RaftStore.Client;
+using RaftStore.Cluster.Diagnostics;
 using RaftStore.Contracts;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
@@ -54,10 +55,10 @@ internal static class DebugCommand
             throw new UsageException($"'{path}' exists already; name a new file");
         }
 
-        ClusterView view = await ClusterView.TakeAsync(session, cancellationToken);
+        ClusterSurvey view = await SessionSurveyor.TakeAsync(session, cancellationToken);
         if (!view.HasReachableNode)
         {
-            return view.ReportUnreachable(session, "debug bundle");
+            return SessionSurveyor.ReportUnreachable(session, view, "debug bundle");
         }
 
         view = view with { Rows = [.. view.Rows.Select(Redact)] };

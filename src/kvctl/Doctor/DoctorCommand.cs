@@ -1,3 +1,4 @@
+using RaftStore.Cluster.Diagnostics;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 
@@ -20,10 +21,10 @@ internal static class DoctorCommand
         };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
-            ClusterView view = await ClusterView.TakeAsync(session, cancellationToken);
+            ClusterSurvey view = await SessionSurveyor.TakeAsync(session, cancellationToken);
             if (!view.HasReachableNode && !session.IsJson)
             {
-                return view.ReportUnreachable(session, "doctor");
+                return SessionSurveyor.ReportUnreachable(session, view, "doctor");
             }
 
             DoctorReport report = new(view);

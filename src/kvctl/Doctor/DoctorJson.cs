@@ -1,8 +1,14 @@
 using System.Text.Json.Serialization;
+using RaftStore.Contracts;
 
 namespace RaftStore.Kvctl.Doctor;
 
-internal sealed record DoctorOutput(string Verdict, string? ClusterId, IEnumerable<FindingOutput> Findings);
+internal sealed record DoctorOutput(
+    string Verdict,
+    string? ClusterId,
+    FaultTolerance FaultTolerance,
+    IEnumerable<FindingOutput> Findings
+);
 
 internal sealed record FindingOutput(string Check, string Severity, string? Member, string Message, string Advice);
 

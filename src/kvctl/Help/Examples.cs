@@ -142,6 +142,12 @@ internal static class Examples
         # Show another cluster, as JSON
         kvctl status --endpoints http://10.0.0.1:7400 -o json
 
+        # Compare the ends of the members' logs
+        kvctl status --log
+
+        # Show who was elected when, and who was unreachable
+        kvctl events
+
         # Update every five seconds
         kvctl top --interval 5s
 

@@ -1,4 +1,5 @@
 using RaftStore.Client;
+using RaftStore.Cluster.Diagnostics;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 
@@ -147,7 +148,7 @@ internal static class GetCommand
         catch (RaftStoreException failure) when (failure.Status is null && options.MinRevision > 0 && !session.IsJson)
         {
             // The request may have timed out because the nodes were waiting for --min-revision.
-            ClusterView view = await ClusterView.TakeAsync(session, cancellationToken);
+            ClusterSurvey view = await SessionSurveyor.TakeAsync(session, cancellationToken);
             if (view.Rows.Max(row => row.Status?.Revision) is not { } reached || reached >= options.MinRevision)
             {
                 throw;

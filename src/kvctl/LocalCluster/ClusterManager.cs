@@ -172,6 +172,11 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
             context.Print($"n{node, -4} {state, -8} {pid, -8} {_cluster.ClientUrl(node), -23} {log}");
         }
 
+        foreach (int node in _cluster.Nodes.Where(node => _cluster.Find(node) is { IsPaused: true }))
+        {
+            context.Print($"n{node} is paused on purpose. To end that, run: {context.Invocation} resume {node}");
+        }
+
         context.Print("");
         return context.ForwardAsync("status");
     }

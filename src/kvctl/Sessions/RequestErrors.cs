@@ -1,4 +1,5 @@
 using RaftStore.Client;
+using RaftStore.Cluster.Diagnostics;
 using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Sessions;
@@ -7,9 +8,6 @@ namespace RaftStore.Kvctl.Sessions;
 internal static class RequestErrors
 {
     /// <summary>The advice for an expired certificate; see <see cref="IsCertificateExpired"/>.</summary>
-    public const string RenewCertificate =
-        "The node's certificate or its CA has expired, or is not valid yet. Renew it, and check the clocks.";
-
     /// <summary>
     /// Rewrites error messages for kvctl's users. HTTP API parameters become kvctl options, and sentences about an
     /// unknown outcome are dropped, because <see cref="OutcomeOf"/> says that already.
@@ -150,7 +148,7 @@ internal static class RequestErrors
             { Code: RaftStoreErrorCode.WrongCluster, Status: not null } =>
                 " Correct --endpoints or --cluster-id. After a restore, log in with --endpoints, and then repeat kvctl context add.",
             { Code: RaftStoreErrorCode.WrongCluster } => " Correct --endpoints, or name the cluster with --cluster-id.",
-            _ when IsCertificateExpired(failure) => " " + RenewCertificate,
+            _ when IsCertificateExpired(failure) => " " + Diagnosis.RenewCertificate,
             { InnerException: HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } } =>
                 TlsAdvice(failure.Message),
             { Status: null } when failure.Message.Contains("client certificate") => " Check --cert and --key.",

@@ -16,6 +16,11 @@ internal sealed class Browser(IPlaywright playwright, IBrowser chromium, IPage p
 
     public IPage Page => page;
 
+    /// <summary>The questions that the page has asked. They are answered as <see cref="Agrees"/> says.</summary>
+    public ConcurrentQueue<string> Questions { get; } = new();
+
+    public bool Agrees { get; set; }
+
     /// <summary>Starts the <c>chromium</c> on the <c>PATH</c>, and opens a node's dashboard.</summary>
     /// <param name="certificate">
     /// The path of a client certificate and its key, without <c>.crt</c> and <c>.key</c>; null for none.
@@ -26,16 +31,7 @@ internal sealed class Browser(IPlaywright playwright, IBrowser chromium, IPage p
         string origin = certificate is null ? node.ClientAddress : $"https://127.0.0.1:{node.ClientPort}";
         Requires.Programs("chromium");
         IPlaywright playwright = await Playwright.CreateAsync();
-        IBrowser chromium = await playwright.Chromium.LaunchAsync(
-            new()
-            {
-                ExecutablePath = Environment
-                    .GetEnvironmentVariable("PATH")!
-                    .Split(':')
-                    .Select(directory => Path.Combine(directory, "chromium"))
-                    .First(File.Exists),
-            }
-        );
+        IBrowser chromium = await playwright.Chromium.LaunchAsync(new() { ExecutablePath = PathOf("chromium") });
         IBrowserContext context = await chromium.NewContextAsync(
             new()
             {
@@ -58,6 +54,11 @@ internal sealed class Browser(IPlaywright playwright, IBrowser chromium, IPage p
         Assertions.SetDefaultExpectTimeout((float)Eventually.Deadline.TotalMilliseconds / 2);
         Browser browser = new(playwright, chromium, await context.NewPageAsync());
         browser.Page.PageError += (_, error) => browser._errors.Enqueue(error);
+        browser.Page.Dialog += (_, dialog) =>
+        {
+            browser.Questions.Enqueue(dialog.Type);
+            _ = browser.Agrees ? dialog.AcceptAsync() : dialog.DismissAsync();
+        };
         browser.Page.Request += (_, request) =>
             browser.FailIf(!request.Url.Contains(origin) && !request.Url.Contains(issuer ?? origin), request.Url);
         browser.Page.Console += (_, line) =>
@@ -65,6 +66,14 @@ internal sealed class Browser(IPlaywright playwright, IBrowser chromium, IPage p
         await browser.Page.GotoAsync(origin);
         return browser;
     }
+
+    /// <summary>The path of a program on the <c>PATH</c>.</summary>
+    private static string PathOf(string program) =>
+        Environment
+            .GetEnvironmentVariable("PATH")!
+            .Split(':')
+            .Select(directory => Path.Combine(directory, program))
+            .First(File.Exists);
 
     /// <summary>A card or a tile, by its title.</summary>
     public ILocator Card(string title) => page.GetByRole(AriaRole.Region, new() { Name = title, Exact = true });
@@ -74,6 +83,9 @@ internal sealed class Browser(IPlaywright playwright, IBrowser chromium, IPage p
 
     public ILocator Field(string label) =>
         page.GetByLabel(label, new() { Exact = true }).And(page.Locator("input, textarea"));
+
+    /// <summary>Opens a page, such as <c>keys?key=a</c>, as a link would.</summary>
+    public Task GoAsync(string route) => page.EvaluateAsync("route => location.hash = '#/' + route", route);
 
     public Task FollowAsync(string link) => page.GetByRole(AriaRole.Link, new() { Name = link }).First.ClickAsync();
 

@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using Microsoft.Playwright;
 using static Microsoft.Playwright.Assertions;
+using static RaftStore.Integration.Dashboard.Steps;
 
 namespace RaftStore.Integration.Dashboard;
 
@@ -103,8 +104,8 @@ public sealed class BrowserTests
         await Expect(browser.Button("Heal")).ToHaveCountAsync(0);
         followers[1].Kill();
         await cluster.PutAsync(followers[0], "missed", "1");
-        await Expect(browser.Card("Replication")).ToContainTextAsync($"{followers[1].Name} is down");
-        await Expect(browser.Card("Timeline")).ToContainTextAsync($"{followers[1].Name} is down");
+        await Expect(browser.Card("Replication")).ToContainTextAsync($"{followers[1].Name}: down");
+        await Expect(browser.Card("Timeline")).ToContainTextAsync($"{followers[1].Name} stopped responding");
         await Expect(browser.Card("Topology").GetByLabel(new Regex(", down$")).Locator("circle"))
             .ToHaveAttributeAsync("fill", "var(--bad)");
         await Expect(browser.Page.GetByLabel(new Regex(": cut$"))).ToHaveCountAsync(2);
@@ -125,25 +126,25 @@ public sealed class BrowserTests
         await Expect(browser.Card("Leader").Locator("strong")).ToHaveTextAsync(next.Name);
         await Expect(browser.Card("Timeline")).ToContainTextAsync($"{next.Name} was elected");
         await Expect(browser.Card("Timeline")).ToContainTextAsync($"{old.Name} stepped down: too few voters");
-        await Expect(browser.Card("Alarms")).ToContainTextAsync($"{old.Name} is cut off");
-        await Expect(browser.Card("Timeline")).ToContainTextAsync($"{old.Name} is cut off");
+        await Expect(browser.Card("Alarms")).ToContainTextAsync($"Faults are injected. {old.Name}: cut off");
+        await Expect(browser.Card("Timeline")).ToContainTextAsync($"{old.Name} stopped responding");
         await Expect(browser.Page.GetByLabel(new Regex(": cut$"))).ToHaveCountAsync(2);
         await browser.Button("Heal").ClickAsync();
-        await Expect(browser.Card("Voters")).ToContainTextAsync("3 of 3 healthy");
+        await Expect(browser.Card("Voters")).ToContainTextAsync("3 of 3 can write");
 
         // This fault goes through the proxy.
         await browser.Button($"{next.Name}, ").ClickAsync();
         await browser.Button($"Cut off {next.Name}").ClickAsync();
-        await Expect(browser.Card("Alarms")).ToContainTextAsync($"{next.Name} is cut off");
+        await Expect(browser.Card("Alarms")).ToContainTextAsync($"{next.Name}: cut off");
         await browser.Button("Heal").ClickAsync();
-        await Expect(browser.Card("Voters")).ToContainTextAsync("3 of 3 healthy");
+        await Expect(browser.Card("Voters")).ToContainTextAsync("3 of 3 can write");
 
         // A member with a slow disk still responds to the leader.
         TestNode slow = await cluster.FollowerAsync();
-        await SendAsync(slow, "POST /v1/faults", """{"stallLogMs":5000}""");
+        await SendAsync(slow, "POST /v1/faults", """{"stallLogMs":60000}""");
         await cluster.HoldsAsync("the page shows the lag", async () =>
             await cluster.PutAsync(await cluster.LeaderAsync(), "a", "1") is not null
-            && (await browser.Card("Topology").GetByLabel($"{slow.Name}, follower, lagging").CountAsync()) == 1
+            && (await browser.Card("Replication").InnerTextAsync()).Contains($"{slow.Name}: ")
         );
         await browser.Button("Heal").ClickAsync();
         await Expect(browser.Card("Replication")).ToContainTextAsync("In sync");
@@ -153,14 +154,14 @@ public sealed class BrowserTests
         await Expect(browser.Card("Timeline")).ToContainTextAsync("n4 became a voter");
         await cluster.RemoveAsync(joined);
         await Expect(browser.Card("Timeline"))
-            .ToContainTextAsync(new Regex("n4 was removed.*n4 became a voter.*n4 joined as a learner"));
+            .ToContainTextAsync(new Regex("n4 was removed.*n4 became a voter.*n4 joined"));
     }
 
     [Fact]
     public async Task Zones_VoterDownAndThenMoved_ShowWhichLossStopsWrites()
     {
         const string Survives = "a quorum remains",
-            AtRisk = "writes stop while other voters are down";
+            AtRisk = "writes stop while other voters cannot write";
         using LoopbackCluster cluster = new(3);
         foreach ((TestNode node, char zone) in cluster.Nodes.Zip("abc"))
         {
@@ -176,6 +177,10 @@ public sealed class BrowserTests
         await Expect(ifLost).ToHaveTextAsync([AtRisk, AtRisk, Survives]);
         await browser.CheckLooksAsync("zones");
 
+        cluster.Nodes[1].Kill();
+        await Expect(ifLost).ToHaveTextAsync(["no quorum now", "no quorum now", "no quorum now"]);
+
+        cluster.Nodes[1].Start(["env", "RAFTSTORE_ZONE=b"]);
         cluster.Nodes[2].Start(["env", "RAFTSTORE_ZONE=a"]);
         await Expect(ifLost).ToHaveTextAsync(["writes stop", Survives]);
     }
@@ -207,6 +212,7 @@ public sealed class BrowserTests
         await browser.Button("Delete version 3").ClickAsync();
         await Expect(browser.Card("Key")).ToContainTextAsync("was deleted at revision");
         await browser.Button("Restore").Last.ClickAsync();
+        await browser.Page.GetByLabel("Expires").SelectOptionAsync("never");
         await browser.Button("Save").ClickAsync();
         await Expect(browser.Card("Key").Locator("pre")).ToHaveTextAsync("first");
         Assert.Equal("first", (await cluster.GetAsync(node, "motd")).Value);
@@ -456,8 +462,7 @@ public sealed class BrowserTests
         }
 
         await cluster.PutAsync(node, "fleet/config", "a");
-        await Expect(rows.First).ToContainTextAsync("fleet/config");
-        await Expect(rows).ToHaveCountAsync(20);
+        await Expect(rows).ToContainTextAsync(["fleet/config", "240 writes", "7 earlier repeats", "config/url"]);
     }
 
     [Fact]
@@ -505,8 +510,8 @@ public sealed class BrowserTests
 
         await Concurrently.RunAsync(60, i => cluster.PutAsync(node, $"hot-{i % 2}", "1"));
         await browser.FollowAsync("Changes");
-        await Expect(rows).ToContainTextAsync(["29 earlier repeats", "29 earlier repeats", "old-2"]);
-        await browser.FollowAsync("29 earlier repeats");
+        await Expect(rows).ToContainTextAsync(["60 writes", "old-2"]);
+        await browser.FollowAsync("60 revisions");
         await Expect(rows.Filter(new() { HasText = "hot-" })).ToHaveCountAsync(20);
     }
 
@@ -570,7 +575,7 @@ public sealed class BrowserTests
         await LogInAsync(browser, "ada", "hérs");
         await Expect(browser.Card("Requests")).ToContainTextAsync("permission 'metrics'");
         await browser.Page.ReloadAsync();
-        await Expect(browser.Card("Voters")).ToContainTextAsync("3 of 3 healthy");
+        await Expect(browser.Card("Voters")).ToContainTextAsync("3 of 3 can write");
         await Expect(browser.Button("Heal")).ToHaveCountAsync(0);
         await browser.Page.RunAndWaitForResponseAsync(
             () => browser.Button("Log out").ClickAsync(),
@@ -580,12 +585,12 @@ public sealed class BrowserTests
         cluster.Nodes[1].Kill();
         cluster.Nodes[2].Kill();
         await LogInAsync(browser, "ada", "hérs");
-        await Expect(browser.Card("Alarms")).ToContainTextAsync("No leader");
-        await Expect(browser.Card("Voters")).ToContainTextAsync("1 of 3 running");
+        await Expect(browser.Card("Alarms")).ToContainTextAsync("no quorum: 1 of 3 voters respond");
+        await Expect(browser.Card("Voters")).ToContainTextAsync("No quorum");
         Assert.Equal(0, await browser.Page.EvaluateAsync<int>("sessionStorage.length + localStorage.length"));
         await browser.CheckLooksAsync("no-quorum");
         await browser.FollowAsync("Keys");
-        await Expect(browser.Card("Keys")).ToContainTextAsync("Type a prefix that your role allows");
+        await Expect(browser.Card("Keys")).ToContainTextAsync("You may read only these:app/");
         await browser.Field("Prefix").FillAsync("app/a");
         await browser.Field("Prefix").PressAsync("Enter");
         await Expect(browser.Card("Key").Locator("pre")).ToHaveTextAsync("visible");
@@ -593,7 +598,7 @@ public sealed class BrowserTests
 
         node.Pause();
         await Expect(browser.Page.GetByRole(AriaRole.Alert).First)
-            .ToContainTextAsync("The node has not responded for 5 seconds. This page is out of date");
+            .ToContainTextAsync("The node has not responded for 4 seconds. This page is out of date");
         node.Kill();
         await Expect(browser.Page.GetByRole(AriaRole.Alert).First)
             .ToContainTextAsync("The node does not respond. This page is out of date");
@@ -624,6 +629,7 @@ public sealed class BrowserTests
         await Expect(browser.Field("Value")).ToHaveValueAsync("not saved");
         await browser.Button("Cancel").ClickAsync();
         await Expect(browser.Field("Password or token")).ToBeVisibleAsync();
+        await Expect(browser.Page.GetByRole(AriaRole.Alert)).ToContainTextAsync("Log in again");
     }
 
     [Fact]
@@ -642,9 +648,9 @@ public sealed class BrowserTests
         await Expect(membersWithDetails).ToHaveCountAsync(3);
 
         await KvctlAsync("auth", "enable");
-        await Expect(browser.Page.GetByRole(AriaRole.Status))
-            .ToContainTextAsync("No details of n2, n3. n1 cannot pass your certificate on.");
-        await Expect(browser.Card("Voters")).ToContainTextAsync("3 of 3 healthy");
+        await Expect(browser.Page.GetByRole(AriaRole.Status)).ToContainTextAsync("No details of n2, n3.");
+        await Expect(browser.Card("Alarms")).ToContainTextAsync("n1 cannot pass your certificate on.");
+        await Expect(browser.Card("Voters")).ToContainTextAsync("Unknown");
         await browser.CheckLooksAsync("certificate");
         await browser.Button("Log in").ClickAsync();
         await LogInAsync(browser, "ada", "long and secret");
@@ -656,7 +662,8 @@ public sealed class BrowserTests
         n2.Kill();
         n3.Kill();
         await Expect(browser.Card("Voters")).ToContainTextAsync("Unknown");
-        await Expect(browser.Card("Alarms")).ToHaveTextAsync(new Regex("^n1 has no leader[.][^.]*[.]$"));
+        await Expect(browser.Card("Alarms")).ToContainTextAsync("No node that could be checked has a leader");
+        await Expect(browser.Card("Members")).Not.ToContainTextAsync("down");
 
         ServerProcess Start(TestNode node) =>
             ServerProcess.Start([
@@ -706,47 +713,18 @@ public sealed class BrowserTests
         await Expect(browser.Card("Schedule")).ToContainTextAsync($"Every 1 h{target}");
         await Expect(browser.Card("Archived up to"))
             .ToContainTextAsync($"Revision {(await cluster.PutAsync(follower, "a", "1")).Revision}");
-        await Expect(browser.Page.GetByText("No alarms.")).ToBeVisibleAsync();
+        await Expect(browser.Page.GetByText("Backups fail")).ToHaveCountAsync(0);
 
         // Even root cannot write below a file.
         Directory.Move(target, target + ".away");
         await File.WriteAllTextAsync(target, "");
         await cluster.PutAsync(follower, "a", "2");
         await Expect(browser.Card("Alarms"))
-            .ToContainTextAsync(
-                new Regex($"backups on [^.]*{follower.Name}[^.]*[.] Backups fail: cannot .*{Regex.Escape(target)}")
-            );
+            .ToContainTextAsync(new Regex($"{follower.Name}[^.]*: Backups fail: cannot .*{Regex.Escape(target)}"));
         await browser.CheckLooksAsync("backups");
 
         File.Delete(target);
         Directory.Move(target + ".away", target);
-        await Expect(browser.Page.GetByText("No alarms.")).ToBeVisibleAsync();
-    }
-
-    private static HttpClient ClientOf(TestNode node, string user) =>
-        new()
-        {
-            BaseAddress = node.ClientUrl,
-            DefaultRequestHeaders =
-            {
-                Authorization = new("Basic", Convert.ToBase64String(Encoding.UTF8.GetBytes(user + ":p"))),
-            },
-        };
-
-    private static async Task LogInAsync(Browser browser, string user, string password)
-    {
-        await browser.Field("User").FillAsync(user);
-        await browser.Field("Password or token").FillAsync(password);
-        await browser.Page.Keyboard.PressAsync("Enter");
-    }
-
-    private static async Task SendAsync(TestNode node, string line, string? json = null)
-    {
-        (int status, string body) = await node.Http.SendJsonAsync(
-            new HttpMethod(line.Split(' ')[0]),
-            line.Split(' ')[1],
-            json
-        );
-        Assert.True(status == 200, $"{line}: {status} {body}");
+        await Expect(browser.Page.GetByText("Backups fail")).ToHaveCountAsync(0);
     }
 }

@@ -1,5 +1,3 @@
-using Microsoft.Playwright;
-
 namespace RaftStore.Integration.Dashboard;
 
 /// <summary>Causes the fault of each health check on real processes, and watches it in a browser too.</summary>
@@ -17,6 +15,7 @@ public sealed class HealthCheckTests : IAsyncDisposable
         HealthViews views = new(check, impact, ServerProcess.KvctlAsync)
         {
             Dashboard = ReadAlarmsAsync,
+            Then = CheckVerdictAsync,
             Deadline = TimeSpan.FromSeconds(30),
         };
         return new HealthFaults(new ProcessLauncher(), views).RunAsync(check);
@@ -37,9 +36,16 @@ public sealed class HealthCheckTests : IAsyncDisposable
         {
             browser = await Browser.OpenAsync(node, cluster.RootFiles);
             _browsers.Add(node, browser);
-            await browser.FollowAsync("Backups");
         }
 
-        return await browser.Page.GetByRole(AriaRole.Main).InnerTextAsync();
+        return await browser.Page.EvaluateAsync<string>(
+            "[...document.querySelectorAll('[data-check]')].map(alarm => `${alarm.dataset.check} on ${alarm.textContent}`).join('\\n')"
+        );
+    }
+
+    private async Task CheckVerdictAsync(LoopbackCluster cluster, TestNode node)
+    {
+        await Verdicts.AgreeWithAReloadAsync(_browsers[node]);
+        await Verdicts.TestClaimAsync(cluster, _browsers[node]);
     }
 }

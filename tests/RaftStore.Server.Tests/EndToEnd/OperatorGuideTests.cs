@@ -106,6 +106,31 @@ public sealed class OperatorGuideTests
         );
     }
 
+    [Fact]
+    [Trait("Category", "Extended")]
+    public Task WatchRaftWork_EveryExample_DiscardsAWriteAndFailsACheck()
+    {
+        int port = Ports.NextBase();
+        string text =
+            Read("watch-raft-work")
+                .Replace("scripts/cluster.sh", "kvctl cluster")
+                .Replace(":7401", $":{port + 1}")
+                .Replace(":7402", $":{port + 2}")
+            + GuideShell.Example(
+                "kvctl events | grep -qm1 'n1 discarded' && grep -qm1 'not linearizable' check-report.html && echo seen",
+                "seen"
+            );
+        return GuideShell.FollowAsync(
+            text,
+            $"""
+            export DATA_DIR=$PWD/cluster BASE_PORT={port} RAFTSTORE='{ServerProgram.Command[
+                ^1
+            ]}' KVCTL_ENDPOINTS=http://127.0.0.1:{port + 2}
+            trap 'kvctl cluster wipe' EXIT
+            """
+        );
+    }
+
     private static string Read(params string[] pages) =>
         string.Concat(pages.Select(page => Repository.Read($"docs/{page}.md")));
 

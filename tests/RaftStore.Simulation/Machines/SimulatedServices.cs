@@ -54,7 +54,7 @@ internal sealed class SimulatedServices : IIssuerTransport, IDisposable
         Store = new KvService(Node, Permissions, quota, Traffic, Fairness, Settings);
         Watches = new WatchService(Node, Store, Permissions, Fairness, Settings);
         History = new HistoryService(Store, Fairness, Node);
-        Leases = new LeaseService(Node, Store, Permissions);
+        Leases = new LeaseService(Node, Store, Permissions, Traffic);
         Locks = new LockService(Node, Store, Leases, Permissions, Settings);
         Accounts = new AuthService(Node, Store, Permissions, Passwords, Authenticator, Settings);
         Health = new HealthService(Node, Settings, Authenticator, Permissions, IssuerKeys, Watches);

@@ -104,6 +104,7 @@ internal static class Endpoints
         ),
         Get("/v1/leases", "/v1/leases/1$n", "/v1/locks", "/v1/locks/lock$n"),
         Get("/v1/backups", "/v1/cluster", "/v1/cluster/settings", "/v1/status", "/v1/events", "/v1/traffic"),
+        Get("/v1/log", "/ui/api/cluster", "/ui/api/events", "/ui/api/traffic"),
         Get("/metrics", "/openapi.json"),
         Get("/v1/auth/users", "/v1/auth/roles", "/v1/auth/tokens", "/v1/auth/issuers", "/v1/auth/access"),
         Http("DELETE", "/v1/kv/write/$n"),

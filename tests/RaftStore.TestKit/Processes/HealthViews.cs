@@ -14,6 +14,9 @@ public sealed class HealthViews(string check, string impact, Func<string[], Task
     /// <summary>Returns the text of a node's dashboard; null if the test has no browser.</summary>
     public Func<LoopbackCluster, TestNode, Task<string>>? Dashboard { get; init; }
 
+    /// <summary>A further check, each time that the views agree; null for none.</summary>
+    public Func<LoopbackCluster, TestNode, Task>? Then { get; init; }
+
     /// <summary>How long the views may take to agree.</summary>
     public TimeSpan Deadline { get; init; } = Eventually.Deadline;
 
@@ -23,15 +26,16 @@ public sealed class HealthViews(string check, string impact, Func<string[], Task
     /// <summary>Waits until no view reports the check any more, and the node is ready.</summary>
     public Task PassAsync(LoopbackCluster cluster, TestNode node) => WaitAsync(cluster, node, fails: false);
 
-    private Task WaitAsync(LoopbackCluster cluster, TestNode node, bool fails)
+    private async Task WaitAsync(LoopbackCluster cluster, TestNode node, bool fails)
     {
         string seen = "";
-        return Eventually.HoldsAsync(
+        await Eventually.HoldsAsync(
             $"{check} {(fails ? "fails" : "passes")} on {node.Name}",
             AgreeAsync,
             () => $"{seen}\n{cluster.Logs}",
             Deadline
         );
+        await (Then?.Invoke(cluster, node) ?? Task.CompletedTask);
 
         async Task<bool> AgreeAsync()
         {

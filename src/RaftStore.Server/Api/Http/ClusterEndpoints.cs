@@ -46,10 +46,14 @@ internal sealed class ClusterEndpoints(
             .Describe<NodeStatus>("Show this node's status", [Parameters.At]);
     }
 
-    /// <summary>
-    /// Handles <c>GET /v1/cluster</c>: the leader's view of every member, or this node's view if there is no leader.
-    /// </summary>
-    private async ValueTask<Problem?> ClusterAsync(HttpContext context, ApiRequest request)
+    /// <summary>A node's role in the API.</summary>
+    public static string RoleName(ReplicaStatus status) =>
+        status.Configuration.IsLearner(status.Id)
+            ? "learner"
+            : JsonNamingPolicy.KebabCaseLower.ConvertName(status.Role.ToString());
+
+    /// <summary>The leader's view of every member, or this node's view if there is no leader.</summary>
+    public async Task<ClusterStatus> DescribeClusterAsync()
     {
         ClusterView view = await host.StartedReplica.DescribeClusterAsync(host.DefaultDeadlineMs);
         string? leader = view
@@ -63,46 +67,42 @@ internal sealed class ClusterEndpoints(
         Func<NodeId, bool>? isUp = view.FromLeader
             ? id => view.Members.Any(member => member.Member.Id == id && IsHealthy(view, member))
             : null;
-        return common.WriteJson(
-            context.Response,
-            new ClusterStatus(host.Cluster.ToString(), leader, view.Term, view.CommitIndex)
-            {
-                Members = [.. view.Members.Select(member => Describe(view, member))],
-                Zones = zones
-                    .Zones.Select(zone => new ZoneStatus(
-                        zone,
-                        zones.VotersIn(zone),
-                        zones.Survives(zone),
-                        isUp is null ? null : zones.Survives(zone, isUp)
-                    ))
-                    .NullIfEmpty(),
-                ZoneSummary = zones.Describe(isUp),
-            }
-        );
+        return new ClusterStatus(host.Cluster.ToString(), leader, view.Term, view.CommitIndex)
+        {
+            Members = [.. view.Members.Select(member => Describe(view, member))],
+            Zones = zones
+                .Zones.Select(zone => new ZoneStatus(
+                    zone,
+                    zones.VotersIn(zone),
+                    zones.Survives(zone),
+                    isUp is null ? null : zones.Survives(zone, isUp)
+                ))
+                .NullIfEmpty(),
+            ZoneSummary = zones.Describe(isUp),
+        };
 
         Member[] Voters(Func<ClusterMemberView, bool> isIncluded) =>
             [.. view.Members.Where(one => one.IsVoter && isIncluded(one)).Select(one => one.Member)];
     }
 
-    /// <summary>Handles <c>GET /v1/status</c>: the status of this node.</summary>
-    private async ValueTask<Problem?> StatusAsync(HttpContext context, ApiRequest request)
+    /// <summary>
+    /// This node's status; that of a node that has not started has only a <see cref="StartupStatus"/>.
+    /// </summary>
+    /// <param name="at">The applied index whose state hash the caller wants; -1 for the newest recorded hash.</param>
+    public async Task<NodeStatus> DescribeNodeAsync(Caller caller, long at = -1)
     {
-        // The applied index whose state hash the caller wants; -1 for the newest recorded hash.
-        long at = Parameters.At.Of(request.Target) ?? -1;
         NodeState state = host.State;
         if (state.Status is not { } status)
         {
-            return common.WriteJson(
-                context.Response,
-                new StartupStatus(
-                    settings.Name,
-                    PhaseName(state),
-                    state.Obstacle!,
-                    Environment.TickCount64 - _startedMs,
-                    ServerVersion.Text,
-                    health.FindProblems(showsDetails: false)
-                )
-            );
+            return new NodeStatus
+            {
+                Name = settings.Name,
+                Phase = PhaseName(state),
+                Detail = state.Obstacle,
+                UptimeMs = Environment.TickCount64 - _startedMs,
+                Version = ServerVersion.Text,
+                Problems = health.FindProblems(showsDetails: false),
+            };
         }
 
         // This also brings the health check key_files up to date, so it comes before the problems are collected.
@@ -110,27 +110,54 @@ internal sealed class ClusterEndpoints(
         DataKeyStatus? dataKeys = keyFiles is null ? null : await keyFiles.CheckAsync(keysTimeout);
         KvView? view = host.View;
         StateHash? hash = view is null ? null : FindHash(view, at);
-        if (at >= 0 && hash is null)
-        {
-            return new Problem(
-                ProblemType.HashNotRecorded,
-                $"This node has no state hash for index {at}: it records one at every 1,000th applied index and keeps the last few."
-            );
-        }
 
         // Only callers with the Metrics permission see the store's exact totals. Changes in the totals would reveal
         // when another user creates a key, and how long its value is.
         bool showsTotals =
             view is not null
-            && request.Caller.PermissionsBy(view.Table<AuthView>(), host).Admin.HasFlag(AdminPermissions.Metrics);
+            && caller.PermissionsBy(view.Table<AuthView>(), host).Admin.HasFlag(AdminPermissions.Metrics);
         NodeStatus body = Describe(status, hash, showsTotals) with { DataKeys = dataKeys };
         if (view is not null)
         {
             body = WithStore(body, view, showsTotals);
         }
 
-        body = body with { Advice = health.FindAdvice(body, showsTotals).NullIfEmpty() };
-        return common.WriteJson(context.Response, body, view?.Revision ?? 0);
+        return body with
+        {
+            Advice = health.FindAdvice(body, showsTotals).NullIfEmpty(),
+        };
+    }
+
+    /// <summary>Handles <c>GET /v1/cluster</c>.</summary>
+    private async ValueTask<Problem?> ClusterAsync(HttpContext context, ApiRequest request) =>
+        common.WriteJson(context.Response, await DescribeClusterAsync());
+
+    /// <summary>Handles <c>GET /v1/status</c>.</summary>
+    private async ValueTask<Problem?> StatusAsync(HttpContext context, ApiRequest request)
+    {
+        long at = Parameters.At.Of(request.Target) ?? -1;
+        NodeStatus body = await DescribeNodeAsync(request.Caller, at);
+        if (body.Role is null)
+        {
+            return common.WriteJson(
+                context.Response,
+                new StartupStatus(
+                    body.Name!,
+                    body.Phase!,
+                    body.Detail!,
+                    body.UptimeMs!.Value,
+                    body.Version!,
+                    body.Problems!
+                )
+            );
+        }
+
+        return at >= 0 && body.StateHash is null
+            ? new Problem(
+                ProblemType.HashNotRecorded,
+                $"This node has no state hash for index {at}: it records one at every 1,000th applied index and keeps the last few."
+            )
+            : common.WriteJson(context.Response, body, body.Revision);
     }
 
     /// <summary>The state hash at an applied index, or the newest recorded one if the index is -1.</summary>
@@ -173,7 +200,8 @@ internal sealed class ClusterEndpoints(
             ReadReplica: member.Member.IsReadReplica ? true : null,
             Stalled: member.IsStalled ? true : null,
             TooSmall: member.IsTooSmall ? true : null,
-            WaitsFor: view.FromLeader ? WaitOf(member) : null
+            WaitsFor: view.FromLeader ? WaitOf(member) : null,
+            Spare: member is { IsVoter: false, Member.IsSpare: true } ? true : null
         );
 
     private static string? WaitOf(ClusterMemberView member) =>
@@ -212,9 +240,7 @@ internal sealed class ClusterEndpoints(
             Name = settings.Name,
             ClusterId = host.Cluster.ToString(),
             Phase = PhaseName(host.State),
-            Role = status.Configuration.IsLearner(status.Id)
-                ? "learner"
-                : JsonNamingPolicy.KebabCaseLower.ConvertName(status.Role.ToString()),
+            Role = RoleName(status),
             Term = status.Term,
             Leader = status.Leader.IsNone ? null : status.Configuration.Find(status.Leader)?.Name,
             CommitIndex = status.CommitIndex,
@@ -269,6 +295,9 @@ internal sealed class ClusterEndpoints(
             Zone = settings.Zone.NullIfEmpty(),
             LeaderPriority = settings.LeaderPriority == 0 ? null : settings.LeaderPriority,
             Timeouts = new(settings.HeartbeatMs, settings.MinElectionTimeoutMs),
+            Faults = host.Machine.Faults is { } faults
+                ? FaultsJson.From(faults.Plan, faults.FramesDropped, faults.FramesDelayed)
+                : null,
         };
     }
 

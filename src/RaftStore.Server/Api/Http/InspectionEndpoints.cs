@@ -1,6 +1,7 @@
 using System.Buffers.Text;
 using RaftStore.Contracts;
 using RaftStore.Kv.History;
+using RaftStore.Node;
 using RaftStore.Server.Overload;
 using RaftStore.Server.Requests;
 using RaftStore.Server.Responses;
@@ -11,11 +12,12 @@ using RaftStore.Services.Overload;
 
 namespace RaftStore.Server.Api.Http;
 
-/// <summary>Overviews for operators and the dashboard: prefixes, locks, traffic and events.</summary>
+/// <summary>Overviews for operators and the dashboard: prefixes, locks, traffic, events and the log.</summary>
 internal sealed class InspectionEndpoints(
     KvService store,
     LeaseService leases,
     LocalNode node,
+    ServerSettings settings,
     KeyTreeService prefixes,
     TrafficSampler traffic,
     CommonHeaders common
@@ -26,6 +28,9 @@ internal sealed class InspectionEndpoints(
     /// <summary>How many keys, and how many clients, the traffic report lists.</summary>
     private const int MaxRanked = 20;
 
+    /// <summary>How many entries of the log are shown: as many as fit into a line.</summary>
+    private const int LogEntries = 12;
+
     /// <summary>Completes the error message "'limit' does not apply to …".</summary>
     private const string Purpose = "this request";
 
@@ -33,11 +38,18 @@ internal sealed class InspectionEndpoints(
     private static readonly KeyQuery ForLargest = new(Purpose, [Parameters.Prefix, Parameters.Consistency]);
     private static readonly KeyQuery ForLocks = new(
         Purpose,
-        [Parameters.Prefix, Parameters.Consistency, Parameters.Limit]
+        [Parameters.Prefix, Parameters.Consistency, Parameters.Limit, Parameters.Cursor, Parameters.Search]
     );
     private static readonly KeyQuery ForPrefixes = new(
         Purpose,
-        [Parameters.Prefix, Parameters.Consistency, Parameters.Limit, Parameters.Cursor, Parameters.AtMoment]
+        [
+            Parameters.Prefix,
+            Parameters.Consistency,
+            Parameters.Limit,
+            Parameters.Cursor,
+            Parameters.AtMoment,
+            Parameters.Colons,
+        ]
     );
 
     public void Map(IEndpointRouteBuilder app)
@@ -63,19 +75,59 @@ internal sealed class InspectionEndpoints(
             .Describe<TrafficReport>("Show this node's hottest keys and busiest clients");
         routes
             .MapGet("/v1/events", EventsAsync)
+            .RequirePermission(RequiredPermission.Metrics)
             .Needs(kind: null)
-            .Describe<ClusterEventList>("List the elections and membership changes that this node has seen");
+            .Describe<ClusterEventList>("List the elections, outages and membership changes that this node has seen");
+        routes
+            .MapGet("/v1/log", LogAsync)
+            .RequirePermission(RequiredPermission.Metrics)
+            .Needs(RequestKind.ClusterStatus)
+            .Describe<LogTail>("Show the end of this node's Raft log");
     }
+
+    /// <summary>The body of <c>GET /v1/traffic</c>.</summary>
+    public TrafficReport DescribeTraffic(ServiceCallContext call)
+    {
+        // The samples cover all callers, so the report leaves out the keys that this caller may not read. The empty
+        // prefix reveals none.
+        TrafficEstimate sampled = traffic.Read();
+        ILookup<bool, HotKey> keys = sampled.Keys.ToLookup(
+            key => key.Item.Latin1.Length == 0 || store.MayStillRead(call, key.Item.ToRange()),
+            key => new HotKey(key.Item.ToBytes(), key.Item.IsPrefix, key.Reads, key.Writes)
+        );
+        IEnumerable<BusyClient> clients = sampled.Clients.Select(one => new BusyClient(
+            one.Reads,
+            one.Writes,
+            one.Item.Name,
+            one.Item.Address?.ToString()
+        ));
+        return new TrafficReport(sampled.DurationMs, [.. keys[true].Take(MaxRanked)], [.. clients.Take(MaxRanked)])
+        {
+            Hidden = keys[false].Sum(key => key.Reads + key.Writes),
+        };
+    }
+
+    /// <summary>The body of <c>GET /v1/events</c>.</summary>
+    public ClusterEventList DescribeEvents() =>
+        new([
+            .. (node.Running?.Timeline.Events ?? []).Select(one => new ClusterEvent(
+                one.Time,
+                Environment.TickCount64 - one.TickMs,
+                one.Kind,
+                one.Term,
+                one.Member.ToString(),
+                one.Name,
+                one.Reason
+            )),
+        ]);
 
     /// <summary>Handles <c>GET /v1/prefixes</c>.</summary>
     private ValueTask<Problem?> PrefixesAsync(HttpContext context, ApiRequest request) =>
         store.InspectAsync(context, request, ForPrefixes.Check(request.Target), async read =>
         {
-            // The cursor is the first key of the page, in base64url. A missing cursor decodes to the empty key.
-            string? cursor = Parameters.Cursor.Of(request.Target);
-            if (!Base64Url.IsValid(cursor))
+            if (CheckCursor(request, out byte[] from) is { } damaged)
             {
-                return new Problem(ProblemType.InvalidCursor, "The cursor is damaged. Start again without it.");
+                return damaged;
             }
 
             KvReader reader = read.Reader!;
@@ -87,12 +139,13 @@ internal sealed class InspectionEndpoints(
                 reader,
                 revision,
                 PrefixOf(request),
-                Base64Url.DecodeFromChars(cursor),
+                from,
                 LimitOf(request),
+                Parameters.Colons.IsSet(request.Target),
                 context.NextTimeSlice
             );
             long keys =
-                cursor is null && next is null
+                from.Length == 0 && next is null
                     ? entries.Sum(entry => entry.Keys)
                     : await reader
                         .Read(new Kv.RangeQuery(KeyQuery.RangeOf(request.Target)) { Revision = revision })
@@ -123,63 +176,61 @@ internal sealed class InspectionEndpoints(
     private ValueTask<Problem?> LocksAsync(HttpContext context, ApiRequest request) =>
         store.InspectAsync(context, request, ForLocks.Check(request.Target), async read =>
         {
+            if (CheckCursor(request, out byte[] from) is { } damaged)
+            {
+                return damaged;
+            }
+
             KvView view = read.Reader!.View;
-            List<HeldLock> locks = HeldLocks.List(read.Reader, PrefixOf(request), LimitOf(request), out bool more);
+            string? search = Parameters.Search.Of(request.Target) is { } text ? Encoding.UTF8.GetString(text) : null;
+            LockPage page = HeldLocks.List(read.Reader, PrefixOf(request), from, LimitOf(request), search);
             LockQueueInfo[] queues = await Task.WhenAll(
-                locks.Select(held => DescribeLockAsync(request.Call, held, view))
+                page.Locks.Select(held => DescribeLockAsync(request.Call, held, view))
             );
-            return common.WriteJson(context.Response, new LockList(queues, more), view.Revision);
+            string? cursor = page.Next is { } next ? Base64Url.EncodeToString(next.Span) : null;
+            return common.WriteJson(
+                context.Response,
+                new LockList(queues, More: cursor is not null, cursor, page.Matches),
+                view.Revision
+            );
         });
 
     /// <summary>Handles <c>GET /v1/traffic</c>.</summary>
-    private ValueTask<Problem?> TrafficAsync(HttpContext context, ApiRequest request)
-    {
-        // The samples cover all callers, so the report leaves out the keys that this caller may not read.
-        TrafficEstimate sampled = traffic.Read();
-        return new(
-            common.WriteJson(
-                context.Response,
-                new TrafficReport(
-                    sampled.DurationMs,
-                    [
-                        .. sampled
-                            .Keys.Where(key => store.MayStillRead(request.Call, key.Item.ToRange()))
-                            .Take(MaxRanked)
-                            .Select(key => new HotKey(key.Item.ToBytes(), key.Item.IsPrefix, key.Reads, key.Writes)),
-                    ],
-                    [
-                        .. sampled
-                            .Clients.Take(MaxRanked)
-                            .Select(one => new BusyClient(
-                                one.Reads,
-                                one.Writes,
-                                one.Item.Name,
-                                one.Item.Address?.ToString()
-                            )),
-                    ]
-                )
-            )
-        );
-    }
+    private ValueTask<Problem?> TrafficAsync(HttpContext context, ApiRequest request) =>
+        new(common.WriteJson(context.Response, DescribeTraffic(request.Call)));
 
     /// <summary>Handles <c>GET /v1/events</c>.</summary>
     private ValueTask<Problem?> EventsAsync(HttpContext context, ApiRequest request) =>
-        new(
-            common.WriteJson(
-                context.Response,
-                new ClusterEventList([
-                    .. (node.Running?.Timeline.Events ?? []).Select(one => new ClusterEvent(
-                        one.Time,
-                        Environment.TickCount64 - one.TickMs,
-                        one.Kind,
-                        one.Term,
-                        one.Member.ToString(),
-                        one.Name,
-                        one.Reason
-                    )),
-                ])
-            )
-        );
+        new(common.WriteJson(context.Response, DescribeEvents()));
+
+    /// <summary>Handles <c>GET /v1/log</c>.</summary>
+    private async ValueTask<Problem?> LogAsync(HttpContext context, ApiRequest request)
+    {
+        if (await node.StartedReplica.ReadLogEndAsync(LogEntries) is not { } end)
+        {
+            return OutcomeMapper.OfRead(RefusalReason.Overloaded);
+        }
+
+        LogEntryInfo[] entries =
+        [
+            .. end.Entries.Select(entry => new LogEntryInfo(entry.Index, entry.Term, entry.Index <= end.CommitIndex)),
+        ];
+        string role = ClusterEndpoints.RoleName(node.StartedReplica.Status with { Role = end.Role });
+        return common.WriteJson(context.Response, new LogTail(settings.Name, role, end.Term, entries));
+    }
+
+    /// <summary>
+    /// The cursor is the first name of a page, in base64url. A missing one decodes to the empty name.
+    /// </summary>
+    private static Problem? CheckCursor(ApiRequest request, out byte[] from)
+    {
+        string? cursor = Parameters.Cursor.Of(request.Target);
+        bool isValid = Base64Url.IsValid(cursor);
+        from = isValid ? Base64Url.DecodeFromChars(cursor) : [];
+        return isValid
+            ? null
+            : new Problem(ProblemType.InvalidCursor, "The cursor is damaged. Start again without it.");
+    }
 
     private static byte[] PrefixOf(ApiRequest request) => Parameters.Prefix.Of(request.Target) ?? [];
 

@@ -143,7 +143,7 @@ internal static class JsonBody
     /// <summary>Null for an empty list, so that a response leaves the field out.</summary>
     public static T[]? NullIfEmpty<T>(this IEnumerable<T> items) => items.ToArray() is [_, ..] all ? all : null;
 
-    private static JsonTypeInfo<T> TypeInfo<T>() => Options.GetTypeInfo<T>();
+    public static JsonTypeInfo<T> TypeInfo<T>() => Options.GetTypeInfo<T>();
 
     private static JsonSerializerOptions CreateOptions()
     {

@@ -66,6 +66,8 @@ internal sealed record KeyQuery(string Purpose, Parameter[] Rows)
     private static readonly Parameter[] Known =
     [
         .. Put.Rows.Union(List.Rows).Union(Watch.Rows).Union(Log.Rows).Union(Diff.Rows).Union(Preview.Rows),
+        Colons,
+        Search,
     ];
 
     /// <summary>The keys that a query selects: one key, a prefix, or a range. Without any of these, all keys.</summary>

@@ -25,7 +25,8 @@ export async function request(path, { method = 'GET', query = {}, headers = {}, 
   });
   if (response.ok) return response;
   const problem = await response.json().catch(() => ({}));
-  throw Object.assign(new Error(problem.detail ?? `The node responded with status ${response.status}.`),
+  const reason = response.status === 414 ? 'This key is too long for a browser. Use kvctl.' : `The node responded with status ${response.status}.`;
+  throw Object.assign(new Error(problem.detail ?? reason),
     { status: response.status, type: problem.type?.split(':').pop(), outcome: problem.outcome, headers: response.headers });
 }
 
@@ -34,7 +35,7 @@ export const get = async (path, query) => (await request(path, { query })).json(
 /** Reads this node's own copy of the store. That needs no quorum, and puts no load on the leader. */
 export const read = (path, query) => get(path, { ...query, consistency: 'stale' });
 
-/** A key now, or at a moment. If the key does not exist, `bytes` is null, and `revision` is that of its deletion, or 0. */
+/** A key now, or at a moment. If the key does not exist, `bytes` is null, and the rest describes its deletion, whose `revision` may be 0. */
 export async function readKey(key, at) {
   try {
     const response = await request('v1/kv', { query: { key64: toBase64Url(key), at, consistency: 'stale' }, headers: { Prefer: 'author' } });
@@ -56,15 +57,17 @@ export async function readKey(key, at) {
     };
   } catch (error) {
     if (error.type !== 'key-not-found') throw error;
-    return { bytes: null, revision: Number(error.headers.get('RaftStore-Deleted-Revision')) };
+    const revision = Number(error.headers.get('RaftStore-Deleted-Revision'));
+    const log = revision && await read('v1/changes', { key64: toBase64Url(key), since: revision - 1, until: revision, changes: 0 }).catch(() => null);
+    return { ...log?.revisions?.[0], bytes: null, revision };
   }
 }
 
-/** Puts a value, or deletes the key if `bytes` is null, but only if the key is still as in `base`. A put keeps the key's lease. */
-export const writeKey = (key, bytes, base) => request('v1/kv', {
+/** Puts a value, or deletes the key if `bytes` is null, but only if the key is still as in `base`. */
+export const writeKey = (key, bytes, base, { lease, ttl, message } = {}) => request('v1/kv', {
   method: bytes ? 'PUT' : 'DELETE',
-  query: { key64: toBase64Url(key), lease: bytes && base.lease },
-  headers: { 'If-Match': `"${base.bytes ? base.revision : 0}"` },
+  query: { key64: toBase64Url(key), lease, ttl },
+  headers: { 'If-Match': `"${base.bytes ? base.revision : 0}"`, ...message && { 'RaftStore-Message': encodeURIComponent(message) } },
   body: bytes,
 });
 

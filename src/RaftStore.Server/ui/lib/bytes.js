@@ -21,12 +21,26 @@ export function asText(bytes) {
   return text === null || /[\0-\x08\x0b\x0c\x0e-\x1f\x7f]/.test(text) ? null : text;
 }
 
-/** A key as text that parseKey reads back. Bytes that are invisible or not UTF-8 become \xNN, so that one key cannot pass for another. */
+/** A key as text that parseKey reads back. Bytes that are invisible or not UTF-8 become \xNN, so that one key cannot pass for another.
+ * A backslash stays as it is, unless it would begin such an escape. */
 export function showKey(key) {
-  const text = decode(Uint8Array.from(key, character => character.charCodeAt(0)));
+  const plain = key.replace(/\\(?=x[0-9a-fA-F]{2})/g, '\\x5c');
+  const text = decode(Uint8Array.from(plain, character => character.charCodeAt(0)));
   return text === null
-    ? key.replace(/[^ -[\]-~]/g, character => character === '\\' ? '\\\\' : escapeBytes([character.charCodeAt(0)]))
-    : text.replace(/(?! )[\\\p{C}\p{Z}]/gu, character => character === '\\' ? '\\\\' : escapeBytes(encode(character)));
+    ? plain.replace(/[^ -~]/g, character => escapeBytes([character.charCodeAt(0)]))
+    : text.replace(/(?! )[\p{C}\p{Z}]/gu, character => escapeBytes(encode(character)));
+}
+
+/** Cuts a name after its last separator. */
+export const folderOf = name => name.slice(0, Math.max(name.lastIndexOf('/'), name.lastIndexOf(':')) + 1);
+
+/** The longest folder that holds all of these names. */
+export function commonFolder(names) {
+  let folder = folderOf(names[0] ?? '');
+  for (const name of names) {
+    while (!name.startsWith(folder)) folder = folderOf(folder.slice(0, -1));
+  }
+  return folder;
 }
 
 /** A name that a client chose, escaped like a key. */
@@ -34,8 +48,8 @@ export const showName = name => showKey(String.fromCharCode(...encode(name)));
 
 export const fromBase64 = text => Uint8Array.from(atob(text), character => character.charCodeAt(0));
 
-export const parseKey = text => text.replace(/\\x([0-9a-fA-F]{2})|(\\\\)|[^\0-\x7f]/gu,
-  (character, digits, backslash) => backslash ? '\\' : String.fromCharCode(...digits ? [parseInt(digits, 16)] : encode(character)));
+export const parseKey = text => text.replace(/\\x([0-9a-fA-F]{2})|[^\0-\x7f]/gu,
+  (character, digits) => String.fromCharCode(...digits ? [parseInt(digits, 16)] : encode(character)));
 
 export function parseHex(text) {
   const digits = text.replace(/\s/g, '');

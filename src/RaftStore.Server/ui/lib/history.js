@@ -3,7 +3,7 @@ import { read, request, sleep } from './api.js';
 import { toBase64Url } from './bytes.js';
 
 /** A whole key may be too long for a URL. */
-export const MAX_PREFIX_BYTES = 1024;
+export const MAX_PREFIX_BYTES = 10 << 10;
 
 const UNITS_MS = { ms: 1, s: 1e3, m: 6e4, h: 36e5, d: 864e5 };
 
@@ -20,11 +20,12 @@ export async function findRevision(text, prefix) {
   const when = /^(\d+ ?(ms|s|m|h|d) ?)+$/.test(text) ? Math.max(0, Date.now() - ageMs)
     : /^\d\d?:\d\d(:\d\d)?$/.test(text) ? Date.parse(`${new Date().toDateString()} ${text}`)
     : /^\d{4}-\d\d-\d\d[T ]\d\d:\d\d/i.test(text) ? Date.parse(text.toUpperCase().replace(' ', 'T')) : NaN;
-  if (Number.isNaN(when) && !/^\d+$/.test(text)) {
-    throw new Error('Give a revision (42), an age (90s, 10m, 2h or 7d), or a local time (14:30, or 2026-03-01 14:30:05).');
+  if (Number.isNaN(when) && !/^-?\d+$/.test(text)) {
+    throw new Error('Give a revision (42), revisions back (-10), an age (90s, 10m, 2h or 7d), or a local time (14:30, or 2026-03-01 14:30:05).');
   }
   if (when > Date.now()) throw new Error('That time is in the future. For an earlier day, add the date: 2026-03-01 14:30.');
-  return (await read('v1/revision', { prefix64: toBase64Url(prefix), at: Number.isNaN(when) ? text : new Date(when).toISOString() })).revision;
+  const find = async at => (await read('v1/revision', { prefix64: toBase64Url(prefix), at })).revision;
+  return find(text.startsWith('-') ? Math.max(0, await find() + Number(text)) : Number.isNaN(when) ? text : new Date(when).toISOString());
 }
 
 /** Keeps the newest revisions that fit in `limit` rows. `rowsOf` names the row of each revision in a list. */
@@ -39,7 +40,7 @@ function trimLog(log, { limit, rowsOf }) {
 export async function readLog(query, rows) {
   const log = { revisions: [], next: query.until };
   for (let pages = 0; pages < MAX_PAGES; pages++) {
-    const limit = log.revisions.length < rows.limit ? rows.limit : MAX_PAGE_REVISIONS;
+    const limit = rows.isFolded ? MAX_PAGE_REVISIONS : rows.limit;
     const response = await request('v1/changes', { query: { ...query, until: log.next, limit, consistency: 'stale' } });
     const page = await response.json();
     log.head ??= Number(response.headers.get('RaftStore-Revision'));

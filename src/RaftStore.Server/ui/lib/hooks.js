@@ -51,9 +51,28 @@ export function link(page, parameters = {}) {
   return `#/${page}${query && `?${query}`}`;
 }
 
-export function useRoute() {
-  const [hash, setHash] = useState(location.hash);
-  useTask(signal => addEventListener('hashchange', () => setHash(location.hash), { signal }), []);
+/** True unless an editor has unsaved text, and its user wants to keep that. */
+export const mayLeave = () => !document.querySelector('[data-unsaved]') || confirm('Your edit is not saved. Discard it?');
+
+function parseRoute(hash) {
   const [page, ...query] = hash.slice(2).split('?');
   return { page, parameters: Object.fromEntries(new URLSearchParams(query.join('?'))) };
+}
+
+/** The parts of an address that an open editor depends on. */
+function editorOf(hash) {
+  const { page, parameters: { key, create, at } } = parseRoute(hash);
+  return JSON.stringify([page, key, create, at]);
+}
+
+export function useRoute() {
+  const [hash, setHash] = useState(location.hash);
+  useTask(signal => {
+    addEventListener('hashchange', ({ oldURL }) => {
+      if (editorOf(location.hash) === editorOf(new URL(oldURL).hash) || mayLeave()) setHash(location.hash);
+      else history.pushState(null, '', oldURL);
+    }, { signal });
+    addEventListener('beforeunload', event => document.querySelector('[data-unsaved]') && event.preventDefault(), { signal });
+  }, []);
+  return parseRoute(hash);
 }

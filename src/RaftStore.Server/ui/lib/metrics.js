@@ -1,5 +1,8 @@
-// Turns two scrapes of /metrics into rates and percentiles. Only requests for keys count, so that watches and this dashboard do not distort the plots.
-const KEY_REQUEST = /^raftstore_(http|grpc)_request_duration_seconds_bucket\{.*(route="(key|range|txn)"|method="etcdserverpb\.KV\/)/;
+// Turns two scrapes of /metrics into rates and percentiles. Only requests for keys and leases count, on every API, so that watches and this dashboard do not
+// distort the plots. The route "etcd" is the JSON gateway.
+const HTTP_REQUEST = 'route="(key|range|txn)"|route="(increment|revert|etcd|leases|keepalive|sessions|locks)",method="(POST|DELETE)"';
+const GRPC_REQUEST = 'method="etcdserverpb\\.(KV/|Lease/Lease(Grant|Revoke))';
+const KEY_REQUEST = RegExp(`^raftstore_(http|grpc)_request_duration_seconds_bucket\\{.*(${HTTP_REQUEST}|${GRPC_REQUEST})`);
 
 export function parseMetrics(text) {
   const scrape = { at: performance.now(), requests: new Map(), syncs: new Map() };

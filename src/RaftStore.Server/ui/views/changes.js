@@ -2,35 +2,42 @@
 import { html, useState } from '../lib/preact.js';
 import { get } from '../lib/api.js';
 import { parseKey, showKey, toBase64Url } from '../lib/bytes.js';
+import { deletionRunsOf, foldedRowsOf, LARGE_DELETION_KEYS } from '../lib/folding.js';
 import { count, number } from '../lib/format.js';
 import { applyRevert, findUndo } from '../lib/history.js';
 import { link, useAction, usePoll } from '../lib/hooks.js';
 import { Card, Empty, Failure } from './components.js';
-import { Feed, LARGE_DELETION_KEYS } from './feed.js';
+import { Feed } from './feed.js';
 import { Differences, MomentForm } from './history.js';
 import { keyLink } from './usage.js';
 
-export function Changes({ parameters: { prefix = '', until, to, undo, unfolded }, monitor }) {
+export function Changes({ parameters: { prefix = '', until, to, undo, unfolded }, model: { own, caller } }) {
   const bytes = parseKey(prefix);
+  const feed = { prefix: bytes, caller };
+  const scope = `${prefix && ` of keys that begin with “${prefix}”`}${caller.readsAll ? '' : ' that you may read'}`;
   const note = undo ? "Takes back only this revision. To take back the prefix's later changes too, press Preview" : 'Puts a prefix back as it was';
   return to || undo ? html`
     <${Card} title=${undo ? `Undo revision ${undo}` : 'Revert'} note=${note} actions=${html`<a href=${link('changes')}>All changes</a>`}>
       <${MomentForm} label="Back to" action="Preview" prefix=${prefix} at=${to ?? String(undo - 1)} isRequired
         linkTo=${fields => link('changes', { prefix: fields.prefix, to: fields.at })} />
     <//>
-    <${Revert} key="${to} ${undo} ${prefix}" prefix=${bytes} to=${to} undo=${undo} isReadOnly=${monitor.self.quota?.readOnly} />` : html`
+    <${Revert} key="${to} ${undo} ${prefix}" prefix=${bytes} to=${to} undo=${undo} caller=${caller} isReadOnly=${own.quota?.readOnly} />` : html`
     <div class="card">
       <${MomentForm} label="Up to" action="Filter" prefix=${prefix} at=${until}
         linkTo=${fields => link('changes', { prefix: fields.prefix, until: fields.at })} />
     </div>
     <div class="grid browser" key="${unfolded} ${until} ${prefix}">
-      <${Feed} title="Large deletions" note="${LARGE_DELETION_KEYS} keys or more" empty="No large deletions" prefix=${bytes} limit=${5}
-        filter=${{ until, min_deletes: LARGE_DELETION_KEYS }} />
-      <${Feed} title="Changes" note="Newest first" empty="No changes" prefix=${bytes} limit=${20} filter=${{ until }} foldsRepeats=${!unfolded} />
+      <div class="stack">
+        <${Feed} title="Large deletions" note="${LARGE_DELETION_KEYS} keys or more at once" empty="No large deletions${scope}" ...${feed} limit=${5}
+          filter=${{ until, min_deletes: LARGE_DELETION_KEYS }} />
+        <${Feed} title="Large deletions, key by key" ...${feed} limit=${6} filter=${{ until, min_deletes: 1 }} rowsOf=${deletionRunsOf} />
+      </div>
+      <${Feed} title="Changes" note="Newest first" empty="No changes${scope}" ...${feed} limit=${20} filter=${{ until }}
+        rowsOf=${unfolded ? null : foldedRowsOf} />
     </div>`;
 }
 
-function Revert({ prefix, to, undo, isReadOnly }) {
+function Revert({ prefix, to, undo, caller, isReadOnly }) {
   const query = { prefix64: toBase64Url(prefix) };
   const [refused, setRefused] = useState(null);
   const [done, setDone] = useState(null);
@@ -57,7 +64,7 @@ function Revert({ prefix, to, undo, isReadOnly }) {
       <div class="grid wide-left top-aligned" key=${preview.revision}>
         <${Preview} prefix=${prefix} ...${preview} revision=${undo ?? preview.revision} isUndo=${undo}
           busy=${busy} isReadOnly=${isReadOnly} onConfirm=${revert} />
-        <${Feed} title="Changes to undo" note="Apart from keys with a lease" empty="No changes" prefix=${prefix} limit=${5}
+        <${Feed} title="Changes to undo" note="Apart from keys with a lease" empty="No changes" prefix=${prefix} caller=${caller} limit=${5}
           filter=${{ since: preview.to, until: undo ?? preview.revision }} />
       </div>`}`;
 }
@@ -90,7 +97,8 @@ function Preview({ prefix, revision, to, puts, deletes, leased, leasedKeys, isUn
       ${!isUndo && !prefix && puts + deletes > 0 && html`
         <p class="notice warn"><b>This reverts the whole store.</b> To keep other changes, give a prefix.</p>`}
       <${Leased} leased=${leased} leasedKeys=${leasedKeys} />
-      ${puts + deletes > 0 ? html`<${Differences} prefix=${prefix} from=${revision} to=${to} isRevert />` : html`<${Empty}>There is nothing to revert.<//>`}
+      ${puts + deletes > 0 ? html`<${Differences} prefix=${prefix} from=${revision} to=${to} isRevert />`
+        : html`<${Empty}>There is nothing to revert${prefix && ' under this prefix'}.<//>`}
     <//>`;
 }
 

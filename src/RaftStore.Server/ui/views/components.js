@@ -55,7 +55,15 @@ export const Bars = ({ rows, max, empty }) => rows.length === 0 ? html`<${Empty}
       </li>`)}
   </ol>`;
 
-export const Alarms = ({ alarms }) => html`
+const Alarm = ({ check, isError, message, advice, reporters }) => html`
+  <p class="notice ${isError ? 'bad' : 'warn'}" data-check=${check}><b>${reporters && `${reporters}: `}${message}</b> ${advice}</p>`;
+
+/** The gravest come first. Those beyond `limit` are folded. */
+export const Alarms = ({ findings, limit = Infinity }) => html`
   <div class="alarms" role="region" aria-label="Alarms">
-    ${alarms.map(alarm => html`<p class="notice ${alarm.tone}"><b>${alarm.title}.</b> ${alarm.advice}</p>`)}
+    ${findings.slice(0, limit).map(Alarm)}
+    ${findings.length > limit && html`<details><summary>${findings.length - limit} more</summary>${findings.slice(limit).map(Alarm)}</details>`}
   </div>`;
+
+/** Shows the child only to those who may see it, so that an empty list never stands for a forbidden one. */
+export const NeedsMetrics = ({ caller, children }) => caller.may('metrics') ? children : html`<${Empty}>This needs the permission 'metrics'.<//>`;

@@ -53,7 +53,7 @@ function MomentFields({ label, action, at = '', prefix, folder, isRequired, link
           <input class="key" name="prefix" placeholder="All keys" spellcheck=${false} autocapitalize="off" value=${fields.prefix} onInput=${edit} />
         </label>`}
       <label>${label}
-        <input name="at" required=${isRequired} placeholder="${isRequired ? 'Such as' : 'Now; or'} 10m, 14:30, a revision" value=${fields.at} onInput=${edit} />
+        <input name="at" required=${isRequired} placeholder="${isRequired ? 'Such as' : 'Now; or'} 10m, 14:30, 42 or -10" value=${fields.at} onInput=${edit} />
       </label>
       <button disabled=${busy}>${action}</button>
     </form>

@@ -2,30 +2,22 @@
 import { html, useRef, useState } from '../lib/preact.js';
 import { read, readKey, watch, writeKey } from '../lib/api.js';
 import { asText, showKey, toBase64Url } from '../lib/bytes.js';
-import { size } from '../lib/format.js';
-import { link, repeat, useAction, useTask } from '../lib/hooks.js';
+import { apiDuration, size } from '../lib/format.js';
+import { link, repeat, useAction, usePoll, useTask } from '../lib/hooks.js';
 import { Badge, Card, Empty, Failure, Loaded } from './components.js';
+import { Editor } from './editor.js';
 import { Author, DoubtNote, When, Why } from './history.js';
-import { Diff, Editor, Value } from './value.js';
+import { Diff, Value } from './value.js';
 
 const PAGE = 10;
 
-/** A deletion has no version that could tell its time and author, so they come from the log. */
-async function readVersion(name, at) {
-  const version = await readKey(name, at);
-  const { bytes, revision } = version;
-  if (bytes || !revision) return version;
-  const { revisions } = await read('v1/changes', { key64: toBase64Url(name), since: revision - 1, until: revision, changes: 0 });
-  return { ...revisions[0], ...version };
-}
-
 /** Reads a key's versions, newest first: each is at the revision before the next one. `known` has the versions of the last call. */
 async function readHistory(name, at, wanted, known) {
-  const versions = [await readVersion(name, at)];
+  const versions = [await readKey(name, at)];
   try {
     while (versions.at(-1).revision > 0 && versions.length <= wanted) {
       const { revision } = versions.at(-1);
-      versions.push(known.find((_, i) => known[i - 1]?.revision === revision) ?? await readVersion(name, revision - 1));
+      versions.push(known.find((_, i) => known[i - 1]?.revision === revision) ?? await readKey(name, revision - 1));
     }
     return { versions };
   } catch (error) {
@@ -57,7 +49,7 @@ function download(name, bytes) {
   URL.revokeObjectURL(href);
 }
 
-export function Key({ name, at, onChange }) {
+export function Key({ name, at, caller, onChange }) {
   const [wanted, setWanted] = useState(PAGE);
   const [reloads, setReloads] = useState(0);
   const [editing, setEditing] = useState(null);
@@ -65,34 +57,42 @@ export function Key({ name, at, onChange }) {
   const [run, { busy, error }] = useAction();
   const result = useHistory(name, at, wanted, reloads);
   const current = result.data?.versions[0];
-  const edit = bytes => setEditing({ base: current, bytes: bytes ?? new Uint8Array() });
+  const mayWrite = !at && caller.mayWrite(name);
+
+  // Starting an edit also clears the error of an earlier deletion.
+  const edit = ({ bytes, lease }) => run(() => setEditing({ base: current, bytes: bytes ?? new Uint8Array(), wasLeased: lease && !current.bytes }));
   const done = () => {
     setEditing(null);
     setDeleting(null);
     setReloads(count => count + 1);
     onChange();
   };
+  const remove = () => run(() => writeKey(name, null, deleting).catch(failure => {
+    if (failure.type !== 'condition-failed') throw failure;
+    throw new Error('Not deleted: the key has changed since you pressed Delete. Check its new value.');
+  }).finally(done));
   const actions = !current || editing ? null : deleting ? html`
-    <button class="danger" disabled=${busy} onClick=${() => run(() => writeKey(name, null, deleting).finally(done))}>Delete version ${deleting.version}</button>
+    <button class="danger" disabled=${busy} onClick=${remove}>Delete version ${deleting.version}</button>
     <button onClick=${() => setDeleting(null)}>Cancel</button>` : html`
-    ${!at && html`<button class="primary" onClick=${() => edit(current.bytes)}>${current.bytes ? 'Edit' : 'Create'}</button>`}
+    ${mayWrite && html`<button class="primary" onClick=${() => edit(current)}>${current.bytes ? 'Edit' : 'Create'}</button>`}
     ${current.bytes && html`<button onClick=${() => download(name, current.bytes)}>Download</button>`}
-    ${current.bytes && !at && html`<button onClick=${() => setDeleting(current)}>Delete</button>`}`;
+    ${current.bytes && mayWrite && html`<button onClick=${() => setDeleting(current)}>Delete</button>`}`;
   return html`
-    <${Card} title="Key" actions=${actions}>
+    <${Card} title="Key" note=${!at && !mayWrite && 'You may only read it'} actions=${actions}>
       <h3 class="key">${showKey(name)}</h3>
-      ${current?.bytes && html`<${Facts} ...${current} />`}
+      ${current?.bytes && html`<${Facts} ...${current} isPast=${at} />`}
       <${Failure} error=${error} />
       ${editing ? html`<${Editor} name=${name} ...${editing} onDone=${done} />` : html`
         <${Loaded} result=${result}>${() => current.bytes ? html`<${Value} bytes=${current.bytes} />` : html`
-          <${Empty}>This key ${current.revision ? `was deleted at revision ${current.revision}` : at ? 'did not exist' : 'does not exist'}.<//>`}
+          <${Empty}>This key ${current.revision ? `${current.authorKind === 'lease-expiry' ? 'expired' : 'was deleted'} at revision ${current.revision}`
+            : at ? 'did not exist' : 'does not exist'}.<//>`}
         <//>`}
     <//>
     ${current?.revision > 0 && html`
-      <${History} ...${result.data} wanted=${wanted} onMore=${() => setWanted(wanted + PAGE)} onRestore=${!editing && !at && edit} />`}`;
+      <${History} ...${result.data} wanted=${wanted} onMore=${() => setWanted(wanted + PAGE)} onRestore=${!editing && mayWrite && edit} />`}`;
 }
 
-const Facts = ({ bytes, version, revision, created, lease, ...change }) => html`
+const Facts = ({ bytes, version, revision, created, lease, isPast, ...change }) => html`
   <dl class="facts">
     <div><dt>Value</dt><dd>${size(bytes.length)}${asText(bytes) === null && ', binary'}</dd></div>
     <div><dt>Version</dt><dd>${version}</dd></div>
@@ -101,7 +101,13 @@ const Facts = ({ bytes, version, revision, created, lease, ...change }) => html`
     <div><dt>Author</dt><dd><${Author} ...${change} /> <${Why} ...${change} /></dd></div>
     <div><dt>Created</dt><dd>revision ${created}</dd></div>
     ${lease && html`<div><dt>Lease</dt><dd><a href=${link('locks', { lease })}>${lease}</a></dd></div>`}
+    ${lease && !isPast && html`<${Expiry} key=${lease} lease=${lease} />`}
   </dl>`;
+
+function Expiry({ lease }) {
+  const { data } = usePoll(() => read(`v1/leases/${lease}`), 1000);
+  return data && html`<div><dt>Expires</dt><dd>in ${apiDuration(data.remaining)}, TTL ${apiDuration(data.ttl)}</dd></div>`;
+}
 
 function History({ versions, isCompacted, wanted, onMore, onRestore }) {
   const [showsDiffs, setShowsDiffs] = useState(true);
@@ -114,7 +120,7 @@ function History({ versions, isCompacted, wanted, onMore, onRestore }) {
               <b>Revision ${revision}</b>
               <${Badge} tone=${!bytes ? 'bad' : version === 1 ? 'good' : ''}>${!bytes ? 'deleted' : version === 1 ? 'created' : `version ${version}`}<//>
               <${Author} ...${change} /><${When} ...${change} /><${Why} ...${change} />
-              ${bytes && i > 0 && onRestore && html`<button class="plain" onClick=${() => onRestore(bytes)}>Restore…</button>`}
+              ${bytes && i > 0 && onRestore && html`<button class="plain" onClick=${() => onRestore(versions[i])}>Restore…</button>`}
             </header>
             ${bytes && (showsDiffs && versions[i + 1]?.bytes ? html`<${Diff} before=${versions[i + 1].bytes} after=${bytes} />`
               : i > 0 ? html`<${Value} bytes=${bytes} />` : html`<p class="muted">The value above.</p>`)}

@@ -1,60 +1,61 @@
 // The key browser. It shows one page of one level at a time, so its speed does not depend on the number of keys.
-import { html, useEffect, useRef, useState } from '../lib/preact.js';
+import { html, useState } from '../lib/preact.js';
 import { read, watch } from '../lib/api.js';
-import { parseKey, showKey, toBase64Url } from '../lib/bytes.js';
+import { folderOf, parseKey, showKey, toBase64Url } from '../lib/bytes.js';
+import { rangeOf } from '../lib/caller.js';
 import { count, number, size, time } from '../lib/format.js';
 import { link, repeat, usePoll, useTask } from '../lib/hooks.js';
 import { Badge, Card, Empty, Failure, Loaded, Pager, Table } from './components.js';
+import { Editor } from './editor.js';
 import { MomentForm } from './history.js';
 import { Key } from './key.js';
+import { Matches, Search } from './search.js';
 import { keyLink } from './usage.js';
-import { Editor } from './value.js';
 
 const PAGE = 50;
-const TYPING_PAUSE_MS = 150;
 const MAX_CHANGES = 100;
-
-/** A search within names reads every name. After this many, it asks before it keeps the node busy any longer. */
-const MAX_SEARCHED = 200_000;
 
 /** Nobody can read faster changes, and the node would have to send them all. */
 const MAX_CHANGES_PER_SECOND = 2000;
 
-const folderOf = prefix => prefix.slice(0, prefix.lastIndexOf('/') + 1);
-
-export function Keys({ parameters: { prefix = '', key, at, ...now } }) {
+export function Keys({ parameters: { prefix = '', key, at, ...now }, model: { caller } }) {
   const create = !at && now.create;
   const [changes, setChanges] = useState(0);
   const [wantsWatch, setWantsWatch] = useState(false);
+  const [matched, setMatched] = useState(null);
   const isWatching = wantsWatch && !at;
+
+  // The text may be a search instead of a prefix. Changes and reverts are then about what it has found.
+  const scope = key && !key.startsWith(prefix) ? key : matched ?? prefix;
   const created = name => {
     setChanges(changes + 1);
     location.assign(name ? keyLink(name) : link('keys', { prefix }));
   };
   const actions = html`
-    <a class="button" href=${link('changes', { prefix, until: at })}>Who changed these?</a>
+    <a class="button" href=${link('changes', { prefix: scope, until: at })}>Who changed these?</a>
     ${!at && html`
       <button aria-pressed=${isWatching} onClick=${() => setWantsWatch(!isWatching)}>Watch</button>
-      <a class="button" href=${link('keys', { prefix, create: 1 })}>New key</a>`}`;
+      ${caller.mayWriteBelow(parseKey(folderOf(prefix))) && html`<a class="button" href=${link('keys', { prefix, create: 1 })}>New key</a>`}`}`;
   return html`
-    ${at && html`<${Past} key=${at} prefix=${prefix} selected=${key} at=${at} />`}
+    ${at && html`<${Past} key=${at} prefix=${prefix} scope=${scope} selected=${key} at=${at} caller=${caller} />`}
     <div class="grid browser ${key || create ? 'has-detail' : ''}">
       <${Card} title="Keys" actions=${actions}>
-        <${Search} prefix=${prefix} at=${at} />
+        <${Search} prefix=${prefix} rest=${{ key, create, at }} />
         <${MomentForm} label="As of" action="Go" folder=${prefix} at=${at} linkTo=${fields => link('keys', { prefix, key, at: fields.at })} />
-        <${Level} key="${at} ${prefix}" prefix=${parseKey(prefix)} at=${at} selected=${key} changes=${changes} />
-        ${prefix && html`<${Matches} key="matches ${changes} ${at} ${prefix}" prefix=${parseKey(prefix)} at=${at} selected=${key} />`}
+        <${Level} key="${at} ${prefix}" prefix=${parseKey(prefix)} at=${at} selected=${key} changes=${changes} caller=${caller} />
+        ${prefix && html`
+          <${Matches} key="matches ${changes} ${at} ${prefix}" prefix=${parseKey(prefix)} at=${at} selected=${key} caller=${caller} onMatch=${setMatched} />`}
       <//>
       <div class="stack">
         ${isWatching && html`<${LiveChanges} key="watch ${prefix}" prefix=${parseKey(prefix)} />`}
         ${create ? html`<${Card} title="New key"><${Editor} nameHint=${prefix} base=${{}} bytes=${new Uint8Array()} onDone=${created} /><//>`
-          : key ? html`<${Key} key="${at} ${key}" name=${parseKey(key)} at=${at} onChange=${() => setChanges(changes + 1)} />`
+          : key ? html`<${Key} key="${at} ${key}" name=${parseKey(key)} at=${at} caller=${caller} onChange=${() => setChanges(changes + 1)} />`
           : !isWatching && html`<div class="card"><${Empty}>Select a key to see its value and history. For a deleted key, type it and press Enter.<//></div>`}
       </div>
     </div>`;
 }
 
-function Past({ prefix, selected, at }) {
+function Past({ prefix, scope, selected, at, caller }) {
   const { data } = usePoll(() => read('v1/revision', { prefix64: toBase64Url(parseKey(prefix)), at }), null);
   return html`
     <div class="notice warn actions" role="status">
@@ -62,48 +63,17 @@ function Past({ prefix, selected, at }) {
         <b>This is the past, and read-only.</b> You see revision ${data?.revision ?? at}
         ${data?.nextChangeTime && `, which lasted until ${time(data.nextChangeTime)}`}.
       </span>
-      <a class="button" href=${link('changes', { prefix, to: at })}>Revert to this…</a>
+      ${caller.mayWriteBelow(parseKey(scope)) && html`<a class="button" href=${link('changes', { prefix: scope, to: at })}>Revert to this…</a>`}
       <a class="button" href=${link('keys', { prefix, key: selected })}>Back to now</a>
     </div>`;
 }
 
-function Search({ prefix, at }) {
-  const [input, timer] = [useRef(), useRef()];
-  useEffect(() => {
-    if (document.activeElement !== input.current || !timer.current) input.current.value = prefix;
-  }, [prefix]);
-  useTask(signal => {
-    signal.onabort = () => clearTimeout(timer.current);
-    addEventListener('keydown', event => {
-      if (event.key !== '/' || event.target.matches('input, textarea')) return;
-      event.preventDefault();
-      input.current.focus();
-    }, { signal });
-  }, []);
-  const navigate = (delayMs, opensKey) => {
-    clearTimeout(timer.current);
-    timer.current = setTimeout(() => {
-      timer.current = null;
-      location.replace(link('keys', { prefix: input.current.value, key: opensKey && input.current.value, at }));
-    }, delayMs);
-  };
-  const submit = event => {
-    event.preventDefault();
-    navigate(0, true);
-  };
-  return html`
-    <form role="search" onSubmit=${submit}>
-      <input ref=${input} class="key" type="search" aria-label="Prefix" placeholder="Prefix, key or part of a name (press /)" spellcheck=${false}
-        autocapitalize="off" onInput=${() => navigate(TYPING_PAUSE_MS)} />
-    </form>`;
-}
-
-function Level({ prefix, at, selected, changes }) {
+function Level({ prefix, at, selected, changes, caller }) {
   const [cursors, setCursors] = useState([]);
-  const query = { prefix64: toBase64Url(prefix), at, limit: PAGE, cursor: cursors.at(-1) };
+  const query = { prefix64: toBase64Url(prefix), at, colons: true, limit: PAGE, cursor: cursors.at(-1) };
   const result = usePoll(() => read('v1/prefixes', query), at ? null : 3000, [cursors, changes]);
   const folder = folderOf(prefix);
-  const parts = folder.match(/[^/]*\//g) ?? [];
+  const parts = folder.match(/[^/:]*[/:]/g) ?? [];
   const entry = ({ key: base64, isPrefix, keys, bytes }) => {
     const key = atob(base64);
     return html`
@@ -121,48 +91,25 @@ function Level({ prefix, at, selected, changes }) {
     <nav class="crumbs" aria-label="Prefix levels">
       <a href=${link('keys', { at })}>All keys</a>
       ${parts.map((part, i) => html`<a class="key" href=${keyLink(parts.slice(0, i + 1).join(''), true, at)}>${showKey(part)}</a>`)}
-      <span class="muted">${result.data && count(result.data.keys, 'key')}</span>
+      <span class="muted">${result.data?.keys > 0 && `${count(result.data.keys, 'key')} at `}${result.data && `revision ${result.data.revision}`}</span>
     </nav>
-    ${result.error?.status === 403 ? html`
-      <${Empty}>You may not read all of these keys. Type a prefix that your role allows, and then any part of a name.<//>` : html`
+    ${result.error?.status === 403 ? html`<${Readable} ranges=${caller.readableBelow(prefix)} prefix=${prefix} at=${at} />` : html`
       <${Loaded} result=${result}>${({ entries, cursor }) => html`
         ${entries.length > 0 ? html`<ul class="entries">${entries.map(entry)}</ul>`
-          : html`<p class="muted">${prefix ? 'No key begins with this.' : 'There are no keys.'}</p>`}
+          : !prefix && html`<p class="muted">There are no keys.</p>`}
         <${Pager} cursors=${cursors} next=${cursor} onChange=${setCursors} />`}
       <//>`}`;
 }
 
-/** Searches below the folder that was typed, or everywhere if there is no such folder. It yields after each page, and leaves out what Level lists. */
-async function* searchNames(prefix, at) {
-  const level = await read('v1/prefixes', { prefix64: toBase64Url(folderOf(prefix)), at, limit: 1 });
-  const folder = level.keys > 0 ? folderOf(prefix) : '';
-  const part = showKey(prefix.slice(folder.length));
-  const isMatch = key => !key.startsWith(prefix) && showKey(key.slice(folder.length)).toLowerCase().includes(part.toLowerCase());
-  let found = { keys: [], searched: 0, more: part !== '' };
-  while (found.more) {
-    const { items, more, cursor } = await read('v1/kv', { prefix64: toBase64Url(folder), at, keys_only: true, cursor: found.cursor });
-    const keys = [...found.keys, ...items.map(item => atob(item.key)).filter(isMatch)];
-    found = { part, keys, searched: found.searched + items.length, more, cursor };
-    yield found;
-  }
-}
-
-function Matches({ prefix, at, selected }) {
-  const [search] = useState(() => searchNames(prefix, at));
-  const [{ part, keys = [], searched = 0, more = true, error }, setFound] = useState({});
-  const [rounds, setRounds] = useState(1);
-  const isSearching = more && !error && keys.length < rounds * PAGE && searched < rounds * MAX_SEARCHED;
-  useEffect(() => {
-    if (isSearching) search.next().then(({ value }) => setFound(value ?? { more: false }), failure => setFound({ error: failure }));
-  }, [isSearching, searched]);
-  if (error) return error.status !== 403 && html`<${Failure} error=${error} />`;
-  return part && html`
-    <p class="muted">“${part}” is inside ${number(keys.length)} of ${more && 'the first '}${count(searched, 'name')}${isSearching ? '…' : '.'}</p>
-    <ul class="entries">
-      ${keys.slice(0, rounds * PAGE).map(showKey).map(key => html`
-        <li><a href=${link('keys', { prefix: showKey(prefix), key, at })} aria-current=${key === selected}><span class="key">${key}</span></a></li>`)}
-    </ul>
-    ${!isSearching && (more || keys.length > rounds * PAGE) && html`<button onClick=${() => setRounds(rounds + 1)}>Find more</button>`}`;
+/** What a caller may read of a prefix, if that is not all of it. */
+function Readable({ ranges, prefix, at }) {
+  const entry = ({ start, end }) => {
+    const isPrefix = rangeOf(start).end === end;
+    return isPrefix || end === `${start}\0` ? html`<li><a href=${keyLink(start, isPrefix, at)}><span class="key">${showKey(start)}</span></a></li>`
+      : html`<li class="key">${showKey(start)} up to ${end ? showKey(end) : 'the last key'}</li>`;
+  };
+  return ranges.length > 0 ? html`<p class="muted">You may read only these:</p><ul class="entries">${ranges.map(entry)}</ul>`
+    : !prefix && html`<p class="muted">You may read no keys.</p>`;
 }
 
 function LiveChanges({ prefix }) {

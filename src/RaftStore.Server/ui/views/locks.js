@@ -1,9 +1,9 @@
-import { html, useRef, useState } from '../lib/preact.js';
+import { html, useEffect, useRef, useState } from '../lib/preact.js';
 import { read } from '../lib/api.js';
 import { showKey, showName } from '../lib/bytes.js';
-import { apiDuration, number } from '../lib/format.js';
+import { apiDuration, count, number } from '../lib/format.js';
 import { link, repeat, usePoll, useTask } from '../lib/hooks.js';
-import { Card, Loaded, Table } from './components.js';
+import { Card, Loaded, Pager, Table } from './components.js';
 import { Author, When } from './history.js';
 import { keyLink } from './usage.js';
 
@@ -18,20 +18,31 @@ function ownerOf({ owner, lease }) {
   return showName(host ? `${label ? `${label} on ` : ''}${host} (process ${process})` : owner) || `unnamed (lease ${lease})`;
 }
 
-export const Locks = ({ parameters: { lease } }) => html`
-  <${HeldLocks} />
-  <div class="grid ${lease ? 'two' : ''}"><${Leases} />${lease && html`<${Lease} key=${lease} id=${lease} />`}</div>`;
+export const Locks = ({ parameters: { lease }, model: { caller } }) => html`
+  ${lease && html`<${Lease} key=${lease} text=${lease} />`}
+  <${HeldLocks} caller=${caller} />
+  <${Leases} />`;
 
-function HeldLocks() {
-  const [prefix, setPrefix] = useState('');
-  const result = usePoll(() => read('v1/locks', { prefix, limit: LIMIT }), 2000, [prefix]);
-  const filter = html`<input type="search" aria-label="Lock prefix" placeholder="Name begins with" onInput=${event => setPrefix(event.target.value)} />`;
+function HeldLocks({ caller }) {
+  const [search, setSearch] = useState('');
+  const [cursors, setCursors] = useState([]);
+  const result = usePoll(() => read('v1/locks', { search, limit: LIMIT, cursor: cursors.at(-1) }), 2000, [search, cursors]);
+  const { matches, cursor } = result.data ?? {};
+  const edit = event => {
+    setSearch(event.target.value);
+    setCursors([]);
+  };
+  const filter = html`<input type="search" aria-label="Find a lock" placeholder="Part of a name or holder" onInput=${edit} />`;
+  const readable = caller.readsAll ? '' : ' that you may read';
+  const counted = `${count(matches, 'lock')}${readable}${cursors.length > 0 ? ' from here on' : ''}`;
+  const total = result.data && (matches === undefined ? 'Too many to count' : counted);
+  const empty = search || cursor || cursors.length > 0 ? `No lock${readable} matches${cursor ? ' on this page' : ''}.` : `Nobody holds a lock${readable}.`;
   return html`
-    <${Card} title="Locks" note=${result.data?.more && 'There may be more locks than these'} actions=${filter}>
+    <${Card} title="Locks" note=${total} actions=${filter}>
       <${Loaded} result=${result}>${({ locks }) => html`
-        <${Table} columns=${['Name', 'Holder', 'Account', 'Asked', 'Waiters, in order', '#Token', '#Lease', '#Expires in']} empty="Nobody holds a lock."
+        <${Table} columns=${['Name', 'Holder', 'Account', 'Asked', 'Waiters, in order', '#Token', '#Lease', '#Expires in']} empty=${empty}
           rows=${locks.map(({ name, token, holder, waiting, waiters, inQueue }) => [
-            html`<span class="key">${name}</span>`,
+            html`<span class="key wrap">${showName(name)}</span>`,
             html`<b class="wrap" title=${holder.owner}>${ownerOf(holder)}</b>${inQueue && ' (or still waiting)'}`,
             html`<${Author} author=${holder.account} authorKind=${holder.accountKind} />`,
             html`<${When} time=${holder.since} />`,
@@ -40,8 +51,10 @@ function HeldLocks() {
             token,
             html`<${LeaseLink} lease=${holder.lease} />`,
             apiDuration(holder.remaining),
-          ])} />`}
+          ])} />
+        ${locks.length > 0 && html`<p class="muted">To free a lock, stop its holder. If you cannot, open its lease and revoke that.</p>`}`}
       <//>
+      <${Pager} cursors=${cursors} next=${cursor} onChange=${setCursors} what=" locks" />
     <//>`;
 }
 
@@ -77,7 +90,8 @@ function LeaseKeys({ id, keys, more, error }) {
 }
 
 function Leases() {
-  const result = usePoll(() => read('v1/leases', { limit: LIMIT }), 2000);
+  const [cursors, setCursors] = useState([]);
+  const result = usePoll(() => read('v1/leases', { limit: LIMIT, after: cursors.at(-1) }), 2000, [cursors]);
   const keysOf = useLeaseKeys(result.data?.leases);
   const open = event => {
     event.preventDefault();
@@ -85,9 +99,9 @@ function Leases() {
   };
   const finder = html`<form onSubmit=${open}><input name="lease" type="search" aria-label="Lease id" placeholder="Open a lease by id" /></form>`;
   return html`
-    <${Card} title="Leases" note=${result.data?.more && `The first ${LIMIT}`} actions=${finder}>
+    <${Card} title="Leases" note=${result.data && count(result.data.total, 'lease')} actions=${finder}>
       <${Loaded} result=${result}>${({ leases }) => html`
-        <${Table} columns=${['Id', 'Keys or lock', '#Time to live', '#Expires in']} empty="There are no leases."
+        <${Table} columns=${['Id', 'Keys or lock', '#Time to live', '#Expires in']} empty="There are no ${cursors.length > 0 ? 'further ' : ''}leases."
           rows=${leases.map(({ id, ttl, remaining }) => [
             html`<${LeaseLink} lease=${id} />`,
             html`<${LeaseKeys} id=${id} ...${keysOf[id]} />`,
@@ -95,16 +109,32 @@ function Leases() {
             apiDuration(remaining),
           ])} />`}
       <//>
+      <${Pager} cursors=${cursors} next=${result.data?.more && result.data.leases.at(-1).id} onChange=${setCursors} what=" leases" />
     <//>`;
 }
 
-function Lease({ id }) {
-  const result = usePoll(() => read(`v1/leases/${encodeURIComponent(id)}`, { keys: true, limit: LIMIT }), 5000);
+/** A lock's key ends with its lease in hexadecimal, so an id that is no decimal one is tried as that. */
+async function readLease(text) {
+  const readId = id => read(`v1/leases/${encodeURIComponent(id)}`, { keys: true, limit: LIMIT });
+  const hex = text.match(/(?:^|0x|\/)([0-9a-f]+)$/i)?.[1];
+  try {
+    return await readId(text);
+  } catch (error) {
+    if (error.status !== 404 || !hex) throw error;
+    return readId(BigInt(`0x${hex}`)).catch(() => Promise.reject(error));
+  }
+}
+
+function Lease({ text }) {
+  const result = usePoll(() => readLease(text), 2000);
+  useEffect(() => void scrollTo(0, 0), []);
   return html`
-    <${Card} title="Lease ${id}" note=${result.data && `Expires in ${apiDuration(result.data.remaining)}`}>
-      <${Loaded} result=${result}>${({ keys, more }) => html`
+    <${Card} title="Lease ${result.data?.id ?? text}" note=${result.data && `Expires in ${apiDuration(result.data.remaining)}`}
+      actions=${html`<a href=${link('locks')}>Close</a>`}>
+      <${Loaded} result=${result}>${({ id, keys, more }) => html`
+        <p>To delete its keys and free its locks, run <code>kvctl lease revoke ${id}</code>. A holder that still runs may not notice at once.</p>
         <${Table} columns=${[more ? `The first ${LIMIT} keys` : 'Keys']} empty="This lease has no keys."
-          rows=${keys.map(atob).map(key => [html`<a class="key" href=${keyLink(key)}>${showKey(key)}</a>`])} />`}
+          rows=${keys.map(atob).map(key => [html`<a class="key wrap" href=${keyLink(key)}>${showKey(key)}</a>`])} />`}
       <//>
     <//>`;
 }

@@ -1,73 +1,66 @@
 import { html } from '../lib/preact.js';
+import { get } from '../lib/api.js';
 import { count, duration, latency, number, size, time } from '../lib/format.js';
+import { usePoll } from '../lib/hooks.js';
 import { Alarms, Badge, Card, MemberName, Table, Tile } from './components.js';
+import { Logs } from './logs.js';
 import { Plot, PLOTS } from './plots.js';
 import { Timeline } from './timeline.js';
 import { Topology } from './topology.js';
 import { LargestPrefixes, Traffic } from './usage.js';
 
-export const Overview = props => html`
-  <div class="grid four">
-    <${Leader} ...${props.model} /><${Quorum} ...${props.model} /><${Replication} ...${props.model} /><${Store} ...${props.monitor.self} />
-  </div>
-  <div class="grid wide-left"><${Topology} ...${props} /><${Timeline} ...${props} /></div>
-  <${Alarms} alarms=${props.model.alarms} />
-  <${Zones} ...${props.model} />
-  <${Members} ...${props.model} />
-  <div class="grid three">
-    <${LargestPrefixes} ...${props} limit=${3} /><${Plot} name="requests" ...${props} /><${Plot} name="latency" ...${props} />
-  </div>`;
+export function Overview(props) {
+  const { model } = props;
+  const maySee = model.caller.may('metrics');
+  const events = usePoll(async () => maySee && (await get('ui/api/events')).events.map(event => ({ ...event, at: Date.now() - event.ageMs })), 1000, [maySee]);
+  return html`
+    <div class="grid four">
+      <${Leader} ...${model} events=${events.data || []} /><${Quorum} ...${model.tolerance} /><${Replication} ...${model} /><${Store} ...${model.own} />
+    </div>
+    <${Alarms} findings=${model.findings} limit=${2} />
+    <div class="grid wide-right"><${Topology} ...${props} /><div class="stack"><${Logs} ...${props} /><${Timeline} ...${model} result=${events} /></div></div>
+    <${Zones} ...${model} />
+    <${Members} ...${model} />
+    <div class="grid three">
+      <${LargestPrefixes} ...${props} limit=${3} /><${Plot} name="requests" ...${props} /><${Plot} name="latency" ...${props} />
+    </div>`;
+}
 
 export const Load = props => html`
   <div class="grid three">${Object.keys(PLOTS).map(name => html`<${Plot} name=${name} ...${props} />`)}</div>
   <div class="grid three"><${LargestPrefixes} ...${props} limit=${9} /><${Traffic} ...${props} /></div>`;
 
-/** Only the leader is sure to have seen its own election. Another member may have started later. */
-const Leader = ({ leader, election, term }) => html`
-  <${Tile} label="Leader" value=${leader?.name ?? 'None'} tone=${!leader && 'bad'}>
-    ${election && `since ${time(election.at)}${election.seenBy.includes(leader.name) ? '' : ' or earlier'} (${duration(Date.now() - election.at)}), `}
-    term ${term}
-  <//>`;
-
-function Quorum({ members, leader }) {
-  const voters = members.filter(member => member.isVoter);
-  if (!leader && voters.some(member => member.isHidden)) return html`<${Tile} label="Voters" value="Unknown" tone="bad">This node has no quorum<//>`;
-  const up = voters.filter(member => leader ? member.healthy && !member.isOutOfService : member.status).length;
-  const spare = up - Math.floor(voters.length / 2) - 1;
-  if (leader && spare < 0) return html`<${Tile} label="Voters" value="${up} of ${voters.length} healthy" tone="bad">Too few voters are in service<//>`;
+function Leader({ leader, events, term, tolerance }) {
+  const election = leader && events.find(event => event.kind === 'leader-elected' && event.term === term);
   return html`
-    <${Tile} label="Voters" value="${up} of ${voters.length} ${leader ? 'healthy' : 'running'}" tone=${!leader ? 'bad' : up < voters.length && 'warn'}>
-      ${!leader ? 'No quorum' : spare > 0 ? `Survives ${count(spare, 'more failure')}` : 'One more failure stops writes'}
+    <${Tile} label="Leader" value=${leader?.name ?? (tolerance.failures === undefined ? 'Unknown' : 'None')} tone=${!leader && 'bad'}>
+      ${election && `since ${time(election.at)} (${duration(Date.now() - election.at)}), `}${term > 0 && `term ${term}`}
     <//>`;
 }
 
+const Quorum = ({ voters, working, failures, summary }) => html`
+  <${Tile} label="Voters" value=${failures === undefined ? 'Unknown' : `${working} of ${voters} can write`}
+    tone=${failures < 0 ? 'bad' : (failures === undefined || working < voters) && 'warn'}>${summary}<//>`;
+
 function Replication({ members, leader }) {
-  const silent = members.filter(member => !member.healthy);
-  const behind = members.filter(member => member.isBehind).sort((a, b) => b.lag - a.lag);
-  const [worst] = behind;
+  const behind = members.filter(member => !member.healthy || member.stalled || ['lagging', 'disk stuck'].includes(member.health) || member.snapshot);
   if (!leader) return html`<${Tile} label="Replication" value="Stopped" tone="bad">Only a leader replicates<//>`;
-  if (silent.length > 0) {
-    return html`
-      <${Tile} label="Replication" value="${silent[0].name} is ${silent[0].health}" tone="warn">
-        The leader does not reach ${silent.map(member => member.name).join(', ')}
-      <//>`;
-  }
-  if (!worst) return html`<${Tile} label="Replication" value="In sync">No member is a second behind<//>`;
+  if (behind.length === 0) return html`<${Tile} label="Replication" value="In sync">No member is stalled or far behind<//>`;
   return html`
-    <${Tile} label="Replication" value="${behind.map(member => member.name).join(', ')} ${behind.length > 1 ? 'lag' : 'lags'}" tone="warn">
-      ${worst.name} is ${worst.lag ? `${count(worst.lag, 'entry', 'entries')} behind` : worst.health}
+    <${Tile} label="Replication" value="${count(behind.length, 'member')} behind" tone="warn">
+      ${behind.map(member => `${member.name}: ${member.health}`).join('; ')}
     <//>`;
 }
 
 const Store = ({ keys, quota, revision }) => quota?.usedBytes == null
-  ? html`<${Tile} label="Store" value="Revision ${number(revision)}">${quota && 'Sizes need the permission metrics'}<//>`
+  ? html`<${Tile} label="Store" value=${revision ? `Revision ${number(revision)}` : 'Unknown'}>${quota && 'Sizes need the permission metrics'}<//>`
   : html`
     <${Tile} label="Store" value=${count(keys, 'key')} tone=${quota.alarm && 'bad'}>
       ${size(quota.usedBytes)} of ${size(quota.limitBytes)}
       <span class="bar"><i style=${{ width: `${Math.min(100, 100 * quota.usedBytes / quota.limitBytes)}%` }} /></span>
     <//>`;
 
-const Zones = ({ zones, zoneSummary, members }) => zones && html`
+const Zones = ({ cluster: { zones, zoneSummary } = {}, members, tolerance }) => zones && html`
   <${Card} title="Zones">
     <p>${zoneSummary}</p>
     <${Table} columns=${['Zone', 'Members', '#Voters', 'If it is lost']}
@@ -75,14 +68,15 @@ const Zones = ({ zones, zoneSummary, members }) => zones && html`
         zone.name,
         members.filter(member => member.zone === zone.name).map(member => member.name).join(', '),
         number(zone.voters),
-        html`<${ZoneLoss} ...${zone} />`,
+        html`<${ZoneLoss} ...${zone} ...${tolerance} />`,
       ])} />
   <//>`;
 
-function ZoneLoss({ survivesLoss, survivesLossNow }) {
+function ZoneLoss({ survivesLoss, survivesLossNow, failures }) {
+  if (survivesLossNow) return html`<${Badge} tone="good">a quorum remains<//>`;
+  if (failures < 0) return html`<${Badge} tone="bad">no quorum now<//>`;
   if (!survivesLoss) return html`<${Badge} tone="bad">writes stop<//>`;
-  if (survivesLossNow === false) return html`<${Badge} tone="warn">writes stop while other voters are down<//>`;
-  return html`<${Badge} tone="good">a quorum remains<//>`;
+  return html`<${Badge} tone="warn">${failures === undefined ? 'unknown' : 'writes stop while other voters cannot write'}<//>`;
 }
 
 /** The cells of the columns Zone and Priority. A column appears only if some member has a value. */
@@ -96,12 +90,11 @@ const Members = ({ members, self }) => html`
         'Health', '#Lag', '#Applied', '#Sync p99', '#Memory', '#Uptime', 'Version', 'Address']}
       rows=${members.map(({ status, ...member }) => [
         html`<${MemberName} ...${member} />${member.id === self?.id && html` <span class="muted">this node</span>`}`,
-        member.role,
+        member.role ?? '–',
         ...placement(members, member.zone ?? '–', number(member.leaderPriority ?? 0)),
-        html`<${Badge} tone=${member.tone}>${member.health}<//>
-          ${member.snapshot && ` receives a snapshot: ${Math.floor(100 * member.snapshot.heldBytes / member.snapshot.bytes)}%`}`,
+        html`<${Badge} tone=${member.tone}>${member.health}<//>`,
         number(member.lag),
-        number(member.healthy ? member.appliedIndex : status?.appliedIndex ?? member.appliedIndex),
+        number(status?.role && status.appliedIndex),
         latency(status?.syncLatency && status.syncLatency.p99Us / 1e6),
         size(status?.memory?.usedBytes),
         duration(status?.uptimeMs),

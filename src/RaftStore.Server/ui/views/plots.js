@@ -2,7 +2,7 @@ import uPlot from '../vendor/uplot/uplot.js';
 import { html, useEffect, useRef } from '../lib/preact.js';
 import { latency, rate, size, time } from '../lib/format.js';
 import { colorOf } from '../lib/model.js';
-import { Card, Empty } from './components.js';
+import { Card, NeedsMetrics } from './components.js';
 
 const HEIGHT = 150;
 const MIN_SECONDS = 60;
@@ -12,7 +12,7 @@ const AXIS = { stroke: '#838ca0', font: '11px Inter, system-ui, sans-serif', tic
 
 /** By the name of the value in Monitor.samples. `floor` is the lowest top of the axis, so that an idle cluster shows a flat line. */
 export const PLOTS = {
-  requests: { title: 'Requests', note: 'per second, for keys', format: rate, floor: 4, needsMetrics: true },
+  requests: { title: 'Requests', note: 'per second', format: rate, floor: 4, needsMetrics: true },
   latency: { title: 'Request latency', note: '99th percentile', format: latency, floor: 0.001, needsMetrics: true },
   sync: { title: 'Log sync time', note: '99th percentile', format: latency, floor: 0.001, needsMetrics: true },
   applied: { title: 'Applied entries', note: 'per second', format: rate, floor: 4, needsMetrics: true },
@@ -20,13 +20,13 @@ export const PLOTS = {
   memory: { title: 'Memory', note: 'resident', format: size, floor: 1, steps: BINARY_STEPS },
 };
 
-export function Plot({ name, model: { members, self }, monitor }) {
+export function Plot({ name, model: { members, caller }, monitor }) {
   const { title, note, needsMetrics } = PLOTS[name];
   const isYoung = !(monitor.samples.at(-1)?.at - monitor.samples[0]?.at >= MIN_SECONDS);
+  const chart = html`<${Chart} name=${name} members=${members} samples=${monitor.samples} />`;
   return html`
     <${Card} title=${title} note=${isYoung ? `${note}, since you opened this page` : note}>
-      ${needsMetrics && self?.metricsError?.status === 403 ? html`<${Empty}>${self.metricsError.message}<//>`
-        : html`<${Chart} name=${name} members=${members} samples=${monitor.samples} />`}
+      ${needsMetrics ? html`<${NeedsMetrics} caller=${caller}>${chart}<//>` : chart}
     <//>`;
 }
 

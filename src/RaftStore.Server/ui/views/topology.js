@@ -1,33 +1,38 @@
 // The cluster as a picture. Where fault injection is enabled, members can be selected and cut off.
 import { html, useState } from '../lib/preact.js';
-import { count } from '../lib/format.js';
+import { request } from '../lib/api.js';
 import { useAction } from '../lib/hooks.js';
 import { dotColorOf } from '../lib/model.js';
 import { Card, Failure } from './components.js';
 
 const WIDTH = 560;
 
-export function Topology({ model: { members, links }, monitor }) {
+export function Topology({ model: { members, links, leader, caller, findings }, monitor }) {
   const [selectedIds, setSelectedIds] = useState([]);
   const [run, { busy, error }] = useAction();
-  const injectable = members.filter(member => member.faults);
-  const faulty = injectable.filter(({ faults }) => faults.to.length + faults.from.length > 0 || faults.stallLogMs > 0 || faults.tickFactor !== 1);
+  const injectable = members.filter(member => member.status?.faults && caller.may('faults'));
   const selected = injectable.filter(member => selectedIds.includes(member.id));
   const others = members.filter(member => !selected.includes(member)).map(member => member.name);
   const toggle = id => setSelectedIds(ids => ids.includes(id) ? ids.filter(other => other !== id) : [...ids, id]);
-  const partition = () => run(async () => {
-    await Promise.all(selected.map(member => monitor.setFaults(member.id, { to: others, from: others, drop: true })));
+  const send = ({ id }, method, path, json) => request(monitor.pathOf(id, path), { method, json });
+  const partition = writes => run(async () => {
+    await Promise.all(selected.map(member => send(member, 'POST', 'v1/faults', { to: others, from: others, drop: true })));
     setSelectedIds([]);
+
+    // A leader steps down within a second, which is too quick for a person. A lease is a write that touches no key, and it is expected to fail.
+    if (writes) send(leader, 'POST', 'v1/leases', { ttl: '1s' }).catch(() => {});
   });
-  const heal = () => run(() => Promise.all(faulty.map(member => monitor.setFaults(member.id))));
+  const heal = () => run(() => Promise.all(injectable.map(member => send(member, 'DELETE', 'v1/faults'))));
 
   const height = members.length > 5 ? 420 : members.length > 3 ? 360 : 270;
   const places = layOut(members, height);
   const actions = injectable.length > 0 && members.length > 1 && html`
-    <button class="danger" disabled=${busy || selected.length === 0 || others.length === 0} onClick=${partition}>
+    <button class="danger" disabled=${busy || selected.length === 0 || others.length === 0} onClick=${() => partition(false)}>
       Cut off ${selected.map(member => member.name).join(', ')}
     </button>
-    <button disabled=${busy || faulty.length === 0} onClick=${heal}>Heal</button>`;
+    ${selected.includes(leader) && others.length > 0 && html`
+      <button class="danger" disabled=${busy} onClick=${() => partition(true)}>…and write to ${leader.name}</button>`}
+    <button disabled=${busy || !findings.some(finding => finding.check === 'faults')} onClick=${heal}>Heal</button>`;
   return html`
     <${Card} title="Topology" note=${actions && 'Select members to partition them'} actions=${actions}>
       <${Failure} error=${error} />
@@ -35,7 +40,7 @@ export function Topology({ model: { members, links }, monitor }) {
         ${links.map(link => html`<${Link} ...${link} from=${places.get(link.a)} to=${places.get(link.b)} />`)}
         ${members.map(member => html`
           <${Node} key=${member.id} member=${member} place=${places.get(member)} isSelected=${selected.includes(member)}
-            onToggle=${actions && member.faults && (() => toggle(member.id))} />`)}
+            onToggle=${actions && injectable.includes(member) && (() => toggle(member.id))} />`)}
       </svg>
       <p class="legend">${['replicating', 'connected', 'delayed', 'cut', 'unknown'].map(state => html`<span class="link ${state}">${state}</span>`)}</p>
     <//>`;
@@ -60,8 +65,8 @@ const Link = ({ a, b, state, from, to }) => html`
 
 const shorten = (text, length) => text.length > length ? `${text.slice(0, length - 7)}…${text.slice(-6)}` : text;
 
-function Node({ member: { id, name, role, zone, health, tone, lag }, place, isSelected, onToggle }) {
-  const state = health === 'lagging' && lag ? `${count(lag, 'entry', 'entries')} behind` : health;
+function Node({ member: { id, name, role = 'no role', zone, health, tone }, place, isSelected, onToggle }) {
+  const position = zone ? `${role} · ${zone}` : role;
   const onKeyDown = event => {
     if (event.key !== ' ' && event.key !== 'Enter') return;
     event.preventDefault();
@@ -70,13 +75,13 @@ function Node({ member: { id, name, role, zone, health, tone, lag }, place, isSe
   const behaviour = onToggle ? { role: 'button', tabindex: 0, 'aria-pressed': isSelected, onClick: onToggle, onKeyDown } : { role: 'img' };
   return html`
     <g class="node ${tone} ${role === 'leader' ? 'leader' : ''}" transform="translate(${place.x - 80} ${place.y - 35})"
-      aria-label="${name}, ${role}, ${health}" ...${behaviour}>
+      aria-label="${name}, ${position}, ${health}" ...${behaviour}>
       <title>${name}</title>
       <rect width="160" height="70" rx="12" />
       <circle cx="18" cy="19" r="5" fill=${dotColorOf({ id, tone })} />
       <text class="name" x="30" y="24">${shorten(name, 13)}</text>
-      <text class="role" x="13" y="42">${zone ? shorten(`${role} · ${zone}`, 23) : role}</text>
-      <text class="state" x="13" y="59">${state}</text>
+      <text class="role" x="13" y="42"> ${shorten(position, 23)} </text>
+      <text class="state" x="13" y="59">${shorten(health, 23)}</text>
       ${role === 'leader' && html`<path class="crown" d="M130 25l-2-11 6 4 4-7 4 7 6-4-2 11z" />`}
     </g>`;
 }

@@ -1,21 +1,26 @@
 // What fills the store, and who uses it.
 import { html, useState } from '../lib/preact.js';
 import { get, read } from '../lib/api.js';
-import { showKey, toBase64Url } from '../lib/bytes.js';
+import { folderOf, showKey, toBase64Url } from '../lib/bytes.js';
+import { rangeOf } from '../lib/caller.js';
+import { sum } from '../lib/folding.js';
 import { count, rate, size } from '../lib/format.js';
+import { MAX_PREFIX_BYTES } from '../lib/history.js';
 import { link, usePoll } from '../lib/hooks.js';
 import { Bars, Card, Loaded } from './components.js';
 
-const MAX_RANKED = 10;
+/** A key that is too long for a request is shown in its list instead. */
+export const keyLink = (key, isPrefix, at) => isPrefix || key.length > MAX_PREFIX_BYTES
+  ? link('keys', { prefix: showKey(key.slice(0, MAX_PREFIX_BYTES)), at })
+  : link('keys', { prefix: showKey(folderOf(key.slice(0, -1))), key: showKey(key), at });
 
-export const parentOf = key => key.slice(0, key.slice(0, -1).lastIndexOf('/') + 1);
-export const keyLink = (key, isPrefix, at) => link('keys', { prefix: showKey(isPrefix ? key : parentOf(key)), key: !isPrefix && showKey(key), at });
-
-export function LargestPrefixes({ monitor, limit }) {
+export function LargestPrefixes({ model: { own, caller }, limit }) {
   const [trail, setTrail] = useState([]);
   const prefix = trail.at(-1) ?? '';
-  const result = usePoll(() => read('v1/prefixes/largest', { prefix64: toBase64Url(prefix) }), 5000, [prefix]);
-  const { usedBytes, historyBytes: history } = monitor.self.quota ?? {};
+  const measure = name => read('v1/prefixes/largest', { prefix64: toBase64Url(name) });
+  const isPartial = !prefix && !caller.readsAll;
+  const result = usePoll(() => isPartial ? measureReadable(caller, measure) : measure(prefix), 5000, [prefix, isPartial]);
+  const { usedBytes, historyBytes: history } = own.quota ?? {};
   const rowsOf = ({ entries, keys, bytes }) => {
     const shown = entries.slice(0, limit).map(entry => ({ ...entry, key: atob(entry.key) }));
     const rest = shown.reduce((left, entry) => ({ keys: left.keys - entry.keys, bytes: left.bytes - entry.bytes }), { keys, bytes });
@@ -25,49 +30,46 @@ export function LargestPrefixes({ monitor, limit }) {
     return [
       ...shown.map(entry => ({ label: labelOf(entry), note: entry.isPrefix && count(entry.keys, 'key'), value: entry.bytes })),
       ...rest.keys > 0 ? [{ label: 'Other keys', note: count(rest.keys, 'key'), value: rest.bytes }] : [],
-      ...history > 0 && !prefix ? [{ label: 'History', note: 'old versions of all keys', value: history }] : [],
-      ...overhead > 0 && !prefix ? [{ label: 'Overhead', note: 'index, leases and locks', value: overhead }] : [],
+      ...history > 0 && !prefix && !isPartial ? [{ label: 'History', note: 'old versions of all keys', value: history }] : [],
+      ...overhead > 0 && !prefix && !isPartial ? [{ label: 'Overhead', note: 'index, leases and locks', value: overhead }] : [],
     ].map(row => ({ ...row, text: size(row.value) }));
   };
   const actions = prefix && html`<a href=${keyLink(prefix, true)}>Browse</a><button onClick=${() => setTrail(trail.slice(0, -1))}>Back</button>`;
   return html`
-    <${Card} title="What fills the store" note=${prefix ? showKey(prefix) : 'Largest prefixes'} actions=${actions}>
+    <${Card} title="What fills the store" note=${prefix ? showKey(prefix) : isPartial ? 'Only prefixes that you may read' : 'Largest prefixes'}
+      actions=${actions}>
       <${Loaded} result=${result}>${data => {
         const rows = rowsOf(data);
-        return html`<${Bars} rows=${rows} max=${Math.max(...rows.map(row => row.value))} empty="There are no keys." />`;
+        return html`<${Bars} rows=${rows} max=${Math.max(...rows.map(row => row.value))}
+          empty=${isPartial ? 'You may read no prefix.' : 'There are no keys.'} />`;
       }}<//>
     <//>`;
 }
 
-/** The hottest keys and the busiest clients of all members. The members sample their requests only while this is on the screen. */
-export function Traffic({ model: { members }, monitor }) {
-  const ids = members.filter(member => member.status?.phase === 'running').map(member => member.id);
-  const result = usePoll(async () => {
-    const outcomes = await Promise.allSettled(ids.map(id => get(monitor.pathOf(id, 'v1/traffic'))));
-    if (outcomes.length > 0 && outcomes.every(outcome => outcome.reason)) throw outcomes[0].reason;
-    return outcomes.map(outcome => outcome.value).filter(report => report?.durationMs > 0);
-  }, 2000, [ids.join()]);
-  const empty = 'No requests for keys in the last few seconds.';
-  const keyLabel = ({ key, isPrefix }) => html`<a class="key" href=${keyLink(atob(key), isPrefix)}>${showKey(atob(key))}${isPrefix && '…'}</a>`;
-  const clientLabel = ({ name, address }) => name ? html`${name} <span class="muted">${address}</span>` : address;
-  const note = `Sampled on ${count(result.data?.length || ids.length, 'member')}`;
-  return html`
-    <${Card} title="Hottest keys" note=${note}>
-      <${Loaded} result=${result}>${reports => html`<${Bars} empty=${empty} rows=${rank(reports, 'keys', key => [key.key, key.isPrefix], keyLabel)} />`}<//>
-    <//>
-    <${Card} title="Busiest clients" note=${note}>
-      <${Loaded} result=${result}>
-        ${reports => html`<${Bars} empty=${empty} rows=${rank(reports, 'clients', client => [client.name, client.address], clientLabel)} />`}
-      <//>
-    <//>`;
+/** Like the sizes of the whole store, with one entry for each prefix that the caller may read. */
+async function measureReadable(caller, measure) {
+  const prefixes = caller.readableBelow('').filter(({ start, end }) => rangeOf(start).end === end);
+  const entries = await Promise.all(prefixes.map(async ({ start }) => ({ ...await measure(start), key: btoa(start), isPrefix: true })));
+  return { entries: entries.sort((a, b) => b.bytes - a.bytes), keys: sum(entries, 'keys'), bytes: sum(entries, 'bytes') };
 }
 
-/** Adds up the members' rates for each key or client. */
-function rank(reports, list, identify, labelOf) {
-  const rates = reports.flatMap(report => report[list].map(item => ({ item, perSecond: 1000 / report.durationMs })));
-  return [...Map.groupBy(rates, ({ item }) => identify(item).join()).values()].map(group => {
-    const [reads, writes] = ['reads', 'writes'].map(kind => group.reduce((sum, { item, perSecond }) => sum + item[kind] * perSecond, 0));
-    const value = reads + writes;
-    return { label: labelOf(group[0].item), note: `${Math.round(100 * writes / value)}% writes`, value, text: `${rate(value)}/s` };
-  }).sort((a, b) => b.value - a.value).slice(0, MAX_RANKED);
+/** The hottest keys and the busiest clients of all members. The members sample their requests only while this is on the screen. */
+export function Traffic() {
+  const { data, error } = usePoll(() => get('ui/api/traffic'), 1000);
+  const result = { data: data?.durationMs > 0 && data, error };
+  const row = (label, { reads, writes }) => {
+    const value = 1000 * (reads + (writes ?? 0)) / data.durationMs;
+    return { label, note: writes !== undefined && `${Math.round(100 * writes / (reads + writes))}% writes`, value, text: `${rate(value)}/s` };
+  };
+  const keyRows = ({ keys, hidden }) => [
+    ...keys.map(one => row(one.key ? html`<a class="key" href=${keyLink(atob(one.key), one.isPrefix)}>${showKey(atob(one.key))}${one.isPrefix && '…'}</a>`
+      : 'Other keys', one)),
+    ...hidden > 0 ? [row('Keys that you may not read', { reads: hidden })] : [],
+  ].sort((a, b) => b.value - a.value);
+  const clientRows = ({ clients }) => clients.map(one => row(one.name ? html`${one.name} <span class="muted">${one.address}</span>` : one.address, one));
+  const card = (title, rowsOf, empty) => html`
+    <${Card} title=${title} note="Sampled on the members that respond">
+      <${Loaded} result=${result}>${report => html`<${Bars} empty="No ${empty} in the last few seconds." rows=${rowsOf(report)} />`}<//>
+    <//>`;
+  return [card('Hottest keys', keyRows, 'requests for keys'), card('Busiest clients', clientRows, 'requests')];
 }

@@ -28,7 +28,7 @@ public sealed class ZoneFailureToleranceTests
     [Fact]
     public void Describe_VoterDown_NamesTheZonesThatAreNeededNow() =>
         Assert.EndsWith(
-            "(a, b, c). Right now it does not survive the loss of zone b, because the leader cannot reach n1.",
+            "(a, b, c). Right now it does not survive the loss of zone b, because it cannot count on n1.",
             ZoneFailureTolerance.Of(Parse("a a b b c")).Describe(id => id.Value != 1)
         );
 

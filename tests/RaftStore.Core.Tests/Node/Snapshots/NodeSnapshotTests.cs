@@ -340,6 +340,7 @@ public sealed class NodeSnapshotTests
 
         Assert.Equal(WriteCertainty.Unknown, ReplicaCluster.Result(write).Certainty);
         Assert.Equal(0, old.Replica.Waiters);
+        Assert.True(old.Status.LastDiscard!.IsForSnapshot);
     }
 
     [Fact]

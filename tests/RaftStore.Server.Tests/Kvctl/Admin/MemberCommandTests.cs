@@ -32,7 +32,7 @@ public sealed class MemberCommandTests
     public async Task List_MembersWithPlacement_ShowsItAndTheSummary(string command)
     {
         const string Placed = """
-            {"leader":"n1","zones":[{"name":"eu","voters":1,"survivesLoss":false}],"zoneSummary":"Not eu.","members":[
+            {"leader":"n1","zones":[{"name":"eu","voters":1,"survivesLoss":false}],"zoneSummary":"It does not survive the loss of zone eu.","members":[
              {"id":"1","name":"n1","role":"voter","healthy":true,"zone":"eu","leaderPriority":7},
              {"id":"2","name":"n2","role":"learner","healthy":true,"caughtUp":true,"zone":"us","readReplica":true}]}
             """;
@@ -42,7 +42,7 @@ public sealed class MemberCommandTests
         );
 
         Assert.Matches(
-            @"(?s)role +zone +priority .*leader +eu +7 .*read replica +us +0 .*\nNot eu\.\n",
+            @"(?s)role +zone +priority .*leader +eu +7 .*read replica +us +0 .*\n.*not survive the loss of zone eu",
             (await Shell.RunAsync(server, command.Split(' '))).Text
         );
         Assert.Matches(

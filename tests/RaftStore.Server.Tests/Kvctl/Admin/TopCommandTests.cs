@@ -4,6 +4,24 @@ namespace RaftStore.Kvctl.Tests.Admin;
 
 public sealed class TopCommandTests
 {
+    private const string Traffic = """
+        {"durationMs":2000,"keys":[{"key":"c2Vzc2lvbnMv","isPrefix":true,"reads":0,"writes":300}],
+         "clients":[{"reads":1,"writes":320,"name":"web","address":"10.0.0.7"}],"hidden":20}
+        """;
+
+    [Fact]
+    public async Task Top_AFlood_NamesItsPrefixAndItsClient()
+    {
+        using ScriptedServer node = Node(() => 5);
+
+        Shell.Ran ran = await Shell.RunAsync(node, "top", "--count", "1", "--interval", "1ms");
+
+        Assert.Matches(
+            @"(?s)sessions/… +0 +150\n.*10/s for keys that you may not read.*web 10.0.0.7 +0.5 +160",
+            ran.Text
+        );
+    }
+
     [Fact]
     public async Task Top_StoreIsWrittenTo_ShowsTheRate()
     {
@@ -77,7 +95,8 @@ public sealed class TopCommandTests
 
     private static ScriptedServer Node(Func<long> revision) =>
         new(request =>
-            request.Target == "/v1/status"
+            request.Target == "/v1/traffic" ? Reply.Json(200, Traffic)
+            : request.Target == "/v1/status"
                 ? Reply.Json(
                     200,
                     $$"""
@@ -86,11 +105,11 @@ public sealed class TopCommandTests
                      "syncLatency":{"p50Us":400,"p99Us":2500,"maxUs":9000} }
                     """
                 )
-                : Reply.Json(
-                    200,
-                    """
-                    {"clusterId":"000000000000000c","leader":"n1","term":4,"commitIndex":100,"members":[{"id":"1","name":"n1","role":"voter","healthy":true}]}
-                    """
-                )
+            : Reply.Json(
+                200,
+                """
+                {"clusterId":"000000000000000c","leader":"n1","term":4,"commitIndex":100,"members":[{"id":"1","name":"n1","role":"voter","healthy":true}]}
+                """
+            )
         );
 }

@@ -196,7 +196,7 @@ public sealed class ChaosCommandTests : IDisposable
 
         ran.AssertExit(
             0,
-            """{"nodes":{"n1":"none","n2":"to n1 lost; from n3 40 ms late; log writes wait 9 ms; clock x 0.5","n3":"none"}}"""
+            """{"nodes":{"n1":"none","n2":"messages lost to n1; messages 40 ms late from n3; log writes wait 9 ms; clock x 0.5","n3":"none"}}"""
                 + "\n"
         );
     }

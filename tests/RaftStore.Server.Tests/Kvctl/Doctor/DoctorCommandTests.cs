@@ -61,10 +61,12 @@ public sealed class DoctorCommandTests : IDisposable
         ["warning members: A cluster of 2 voters survives 0"] = cluster =>
             cluster.Listed = one => one.Id == "3" ? one with { Role = "learner" } : one,
         ["warning zones: The cluster has not recorded the --zone"] = Second(status => status with { Zone = "b" }),
-        ["warning zones: Not a."] = Zones("Not a.", new ZoneStatus("a", 3, SurvivesLoss: false)),
-        ["warning zones: Not now."] = Zones(
-            "Not now.",
-            new ZoneStatus("a", 1, SurvivesLoss: true, SurvivesLossNow: false)
+        ["warning zones: The cluster does not survive the loss of zone a"] = Zones(_ => "a"),
+        ["warning faults: Faults are injected. n2: log writes wait 9 ms."] = Second(status =>
+            status with
+            {
+                Faults = new([], [], StallLogMs: 9),
+            }
         ),
         ["error agreement: The states of n1 and n2 differ at applied index 50000"] = Second(status =>
             status with
@@ -116,7 +118,7 @@ public sealed class DoctorCommandTests : IDisposable
         Shell.Ran ran = await _cluster.RunAsync("doctor", "--strict");
 
         Assert.Equal(
-            (0, "cluster 000000000000000c, leader n1, term 4\n\n0 errors, 0 warnings\n"),
+            (0, "cluster 000000000000000c, leader n1, term 4\nSurvives 1 more failure.\n\n0 errors, 0 warnings\n"),
             (ran.Code, ran.Text)
         );
         Assert.All(_cluster.Requests, request => Assert.Equal("GET", request.Method));
@@ -152,6 +154,64 @@ public sealed class DoctorCommandTests : IDisposable
         Assert.StartsWith(expected, Assert.Single(ProblemsIn(ran)));
         Assert.Equal(expected.StartsWith("error") ? 6 : 0, ran.Code);
         Assert.Equal(6, (await _cluster.RunAsync("doctor", "--strict")).Code);
+    }
+
+    [Theory]
+    [InlineData("error members: n2 is running, but has no contact", "One more failure stops writes.")]
+    [InlineData("error files: n2: It fails.", "One more failure stops writes.")]
+    [InlineData("error members: n2 responds to the leader's heartbeats", "One more failure stops writes.")]
+    [InlineData("warning members: The link between n2 and n3 is cut", "One more failure stops writes.")]
+    [InlineData("error memory: n2 has too little memory", "One more failure stops writes.")]
+    [InlineData("warning members: n3 does not respond", "unknown, because n3 could not be checked.")]
+    [InlineData("warning certificates: n2: It fails.", "Survives 1 more failure.")]
+    [InlineData("warning faults: Faults are injected. n2: log writes wait 9 ms.", "Survives 1 more failure.")]
+    public async Task StatusAndDoctor_OneProblem_CountOnlyVotersThatAreKnownToWrite(string problem, string verdict)
+    {
+        Problems[problem](_cluster);
+
+        Assert.Contains(verdict, (await _cluster.RunAsync("status")).Text);
+        Assert.Contains(verdict, (await _cluster.RunAsync("doctor")).Text);
+    }
+
+    [Fact]
+    public async Task Status_AVoterRespondsButItsDiskIsStuck_DoesNotCountItForTheZones()
+    {
+        Zones(name => $"z{name}")(_cluster);
+        _cluster.Second = Failing("disk_io", HealthImpacts.Degraded);
+
+        Shell.Ran ran = await _cluster.RunAsync("status");
+
+        Assert.Matches("n2 .* disk stuck", ran.Text);
+        Assert.Contains(
+            "not survive the loss of zone zn1 or zn3, because it cannot count on n2",
+            ran.Text.ReplaceLineEndings(" ")
+        );
+    }
+
+    [Theory]
+    [InlineData(true, "kvctl chaos heal")]
+    [InlineData(false, "Check the network")]
+    public async Task Status_AllRunButOneHasNoQuorum_AdvisesToStartNone(bool isInjected, string advice)
+    {
+        PeerFault[] cuts = isInjected ? [new("n1", Drop: true, 0), new("n3", Drop: true, 0)] : [];
+        _cluster.Second = status =>
+            Failing("linearizable_read", HealthImpacts.OutOfService)(status) with
+            {
+                Faults = new(cuts, cuts),
+            };
+
+        Shell.Ran ran = await _cluster.RunAsync("status");
+
+        Assert.All(ran.Error.TrimEnd().Split('\n'), line => Assert.Contains(advice, line));
+        Assert.Equal(isInjected, ran.Error.Contains("Faults are injected. n2: cut off from n1, n3."));
+    }
+
+    [Fact]
+    public async Task Doctor_AMemberHasJustStarted_DoesNotCallItsLinksCut()
+    {
+        _cluster.Second = status => status with { DisconnectedPeers = ["n3"], UptimeMs = 300 };
+
+        Assert.Empty(ProblemsIn(await _cluster.RunAsync("doctor", "-o", "json")));
     }
 
     [Fact]
@@ -240,12 +300,21 @@ public sealed class DoctorCommandTests : IDisposable
         ];
     }
 
-    private static Action<FakeCluster> Zones(string summary, ZoneStatus zone) =>
+    private static Action<FakeCluster> Zones(Func<string, string> zoneOf) =>
         cluster =>
         {
-            cluster.Every = status => status with { Zone = zone.Name };
-            cluster.Listed = member => member with { Zone = zone.Name };
-            cluster.Whole = whole => whole with { Zones = [zone], ZoneSummary = summary };
+            cluster.Every = status => status with { Zone = zoneOf(status.Name!) };
+            cluster.Listed = member => member with { Zone = zoneOf(member.Name) };
+            cluster.Whole = whole =>
+                whole with
+                {
+                    Zones =
+                    [
+                        .. whole
+                            .Members.CountBy(one => one.Zone!)
+                            .Select(zone => new ZoneStatus(zone.Key, zone.Value, zone.Value == 1, true)),
+                    ],
+                };
         };
 
     private static Action<FakeCluster> Second(Func<NodeStatus, NodeStatus> change) =>

@@ -108,6 +108,9 @@ public sealed class InspectionApiTests(OneNode node) : IClassFixture<OneNode>
     [InlineData("/v1/leases?limit=0", "invalid-parameter")]
     [InlineData("/v1/traffic?x", "invalid-parameter")]
     [InlineData("/v1/events?x", "invalid-parameter")]
+    [InlineData("/v1/log?x", "invalid-parameter")]
+    [InlineData("/v1/locks?cursor=*", "invalid-cursor")]
+    [InlineData("/v1/leases?after=x", "invalid-parameter")]
     public async Task Query_Malformed_IsRefused(string target, string type) =>
         await ProblemAssert.IsAsync(
             ProblemAssert.Types.Single(known => known.Name == type),
@@ -251,6 +254,7 @@ public sealed class InspectionApiTests(OneNode node) : IClassFixture<OneNode>
         await GetAsync<PrefixPage>(client, "/v1/prefixes?prefix=app/");
         TrafficReport traffic = await GetAsync<TrafficReport>(client, "/v1/traffic");
 
+        Assert.Equal(1, traffic.Hidden);
         Assert.Equal([("app/a", 1L, 1L)], traffic.Keys.Select(key => (Text(key.Key), key.Reads, key.Writes)));
         Assert.Equal(
             [new BusyClient(0, 2, "root", "127.0.0.1"), new BusyClient(1, 0, "app", "127.0.0.1")],
@@ -260,6 +264,65 @@ public sealed class InspectionApiTests(OneNode node) : IClassFixture<OneNode>
 
         // This result is in the cache.
         Assert.Equal(HttpStatusCode.Forbidden, (await client.GetAsync("/v1/prefixes/largest")).StatusCode);
+    }
+
+    [Fact]
+    public async Task LocksAndLeases_PageByPage_AreCompleteAndCounted()
+    {
+        string name = OneNode.Key();
+        for (int i = 0; i < 7; i++)
+        {
+            await SendAsync<LockInfo>(
+                node.Client,
+                $"POST /v1/locks/{name}/{i}",
+                $$"""{"ttl":"5m","owner":"{{name}}-host-{{i % 2}}"}"""
+            );
+        }
+
+        LockList first = await GetAsync<LockList>(node.Client, $"/v1/locks?search={name}-HOST-0&limit=3");
+        LockList rest = await GetAsync<LockList>(
+            node.Client,
+            $"/v1/locks?search={name}-host-0&limit=3&cursor={first.Cursor}"
+        );
+        LeaseList two = await GetAsync<LeaseList>(node.Client, "/v1/leases?limit=2");
+        LeaseList after = await GetAsync<LeaseList>(node.Client, $"/v1/leases?limit=1&after={two.Leases[0].Id}");
+
+        Assert.Equal(
+            [$"{name}/0", $"{name}/2", $"{name}/4", $"{name}/6"],
+            first.Locks.Concat(rest.Locks).Select(one => one.Name)
+        );
+        Assert.Equal((4, 1, null), (first.Matches, rest.Matches, rest.Cursor));
+        Assert.Equal(two.Leases[1].Id, Assert.Single(after.Leases).Id);
+        Assert.InRange(two.Total!.Value, 7, int.MaxValue);
+    }
+
+    [Fact]
+    public async Task PrefixesAndLargest_NamesWithColons_AreGrouped()
+    {
+        string prefix = OneNode.Key() + "/";
+        await TransactAsync([Put(prefix + "cart:1", 9), Put(prefix + "cart:2", 9), Put(prefix + "item/1", 1)]);
+
+        Assert.Equal(3, (await GetAsync<PrefixPage>(node.Client, $"/v1/prefixes?prefix={prefix}")).Entries.Count);
+        Assert.Equal(
+            2,
+            (await GetAsync<PrefixPage>(node.Client, $"/v1/prefixes?prefix={prefix}&colons")).Entries.Count
+        );
+        Assert.Equal(
+            prefix + "cart:",
+            Text((await GetAsync<PrefixSizes>(node.Client, $"/v1/prefixes/largest?prefix={prefix}")).Entries[0].Key)
+        );
+    }
+
+    [Fact]
+    public async Task Log_AfterWrites_EndsWithTwelveConsecutiveEntries()
+    {
+        await Concurrently.RunAsync(20, _ => node.PutAsync(OneNode.Key(), "1"));
+
+        LogTail log = await GetAsync<LogTail>(node.Client, "/v1/log");
+
+        Assert.Equal(("solo", "leader"), (log.Name, log.Role));
+        Assert.Equal(Enumerable.Range((int)log.Entries[0].Index, 12), log.Entries.Select(entry => (int)entry.Index));
+        Assert.Equal(new LogEntryInfo(log.Entries[0].Index, log.Term, Committed: true), log.Entries[0]);
     }
 
     [Fact]

@@ -40,6 +40,10 @@ internal static class RevocationTable
             "GET /v1/status",
             "GET /v1/cluster",
             "GET /v1/events",
+            "GET /v1/log",
+            "GET /ui/api/cluster",
+            "GET /ui/api/events",
+            "GET /ui/api/traffic",
             "GET /v1/traffic",
             "GET /v1/backups",
             "GET /metrics"

@@ -20,14 +20,14 @@ public sealed class TrafficSamplerTests
     [Fact]
     public void Sample_NobodyReads_IsOff()
     {
-        Assert.Null(_sampler.Sample(Ada));
+        Assert.Null(_sampler.Sample(Ada, isWrite: true));
         _sampler.Read();
         Write("a");
         Assert.Single(_sampler.Read().Keys);
 
         _time.Advance(TrafficSampler.IdleTimeout + TimeSpan.FromSeconds(1));
 
-        Assert.Null(_sampler.Sample(Ada));
+        Assert.Null(_sampler.Sample(Ada, isWrite: true));
         Assert.Empty(_sampler.Read().Keys);
     }
 
@@ -37,15 +37,46 @@ public sealed class TrafficSamplerTests
         _sampler.Read();
         for (int i = 0; i < 100_000; i++)
         {
-            Write(i % 50 == 0 ? "hot" : $"cold/{i}");
+            Write(i % 25 == 0 ? "hot" : $"cold/{i}");
         }
 
         TrafficEstimate traffic = _sampler.Read();
 
-        Assert.InRange(traffic.Keys.Count, 1, TrafficSampler.Counters);
-        Assert.Equal(new SampledKey("hot", IsPrefix: false), traffic.Keys[0].Item);
-        Assert.InRange(traffic.Keys[0].Writes, 2000 - (100_000 / TrafficSampler.Counters), 2000);
+        Assert.Equal(
+            [new("cold/", IsPrefix: true), new("hot", IsPrefix: false)],
+            traffic.Keys.Take(2).Select(key => key.Item)
+        );
+        Assert.InRange(traffic.Keys[1].Writes, 4000 - (300_000 / TrafficSampler.Counters), 4000);
         Assert.Equal((new SampledClient("ada", IPAddress.Loopback), 0L, 100_000L), Assert.Single(traffic.Clients));
+    }
+
+    [Theory]
+    [InlineData("sessions/{0}", "sessions/")]
+    [InlineData("cart:user:{0}:items", "cart:user:")]
+    [InlineData("/registry/pods/{0}/status", "/registry/pods/")]
+    [InlineData("config/flood-{0}", "config/")]
+    [InlineData("no-separator-{0}", "")]
+    public void Read_FloodOverManyKeys_NamesItsPrefixFirst(string format, string prefix)
+    {
+        _sampler.Read();
+        for (int i = 0; i < 3000; i++)
+        {
+            Write(i % 16 == 0 ? $"config/{i % 10}" : string.Format(format, i));
+        }
+
+        (SampledKey top, _, long writes) = _sampler.Read().Keys[0];
+
+        Assert.Equal(new SampledKey(prefix, IsPrefix: true), top);
+        Assert.InRange(writes, 2700, 3000);
+    }
+
+    [Fact]
+    public void Read_RequestsWithoutKeys_CountForTheirClient()
+    {
+        _sampler.Read();
+        _sampler.Sample(Ada, isWrite: true);
+
+        Assert.Equal(1, Assert.Single(_sampler.Read().Clients).Writes);
     }
 
     [Fact]
@@ -91,7 +122,7 @@ public sealed class TrafficSamplerTests
 
     private bool Write(string key)
     {
-        Action<KvRange, KeyAccess>? observer = _sampler.Sample(Ada);
+        Action<KvRange, KeyAccess>? observer = _sampler.Sample(Ada, isWrite: true);
         observer?.Invoke(KvRange.Only(Bytes(key)), KeyAccess.Write);
         return observer is not null;
     }

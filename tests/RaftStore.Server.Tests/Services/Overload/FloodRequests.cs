@@ -62,6 +62,7 @@ internal static class FloodRequests
         "/v1/cluster",
         "/v1/status",
         "/v1/events",
+        "/v1/log",
         "/v1/traffic",
         "/v1/auth",
         "/v1/auth/enable",

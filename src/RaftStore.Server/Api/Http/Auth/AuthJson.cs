@@ -114,8 +114,11 @@ internal static class AuthJson
         {
             Name = role.Name,
             Permissions = [.. role.Permissions.Select(ToRolePermission)],
-            Admin = [.. AdminByName.Where(one => role.Admin.HasFlag(one.Value)).Select(one => one.Key)],
+            Admin = NamesOf(role.Admin),
         };
+
+    public static string[] NamesOf(AdminPermissions admin) =>
+        [.. AdminByName.Where(one => admin.HasFlag(one.Value)).Select(one => one.Key)];
 
     private static RolePermission ToRolePermission(KeyPermission permission)
     {

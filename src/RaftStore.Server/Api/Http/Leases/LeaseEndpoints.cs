@@ -21,7 +21,10 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, Commo
         RouteGroupBuilder routes = app.MapApiGroup("Leases", "leases", RequiredPermission.Authenticated);
         routes
             .MapGet("/v1/leases", ListAsync)
-            .Describe<LeaseList>("List the leases", [Parameters.LeaseLimit, Parameters.Consistency]);
+            .Describe<LeaseList>(
+                "List the leases",
+                [Parameters.LeaseLimit, Parameters.AfterLease, Parameters.Consistency]
+            );
         routes
             .MapPost<GrantLeaseRequest>("/v1/leases", GrantAsync)
             .Describe<GrantLeaseRequest, LeaseInfo>("Grant a lease");
@@ -212,22 +215,19 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, Commo
 
         KvView view = read.View!;
         LeasesView table = view.Table<LeasesView>();
-        if (
-            HoldIfLong(context, table.All.Take(LimitOf(request)).Select(_ => LeaseJsonBytes), table.MemoryBytes) is
-            { } overloaded
-        )
+        long? after = Parameters.AfterLease.Of(request.Target);
+        int skipped = table.All.TakeWhile(lease => lease.Id <= after).Count();
+        IEnumerable<KvLease> page = table.All.Skip(skipped).Take(LimitOf(request));
+        if (HoldIfLong(context, page.Select(_ => LeaseJsonBytes), table.MemoryBytes) is { } overloaded)
         {
             return overloaded;
         }
 
         PipeWriter writer = Begin(context.Response, view);
-        writer.Write("{\"leases\":"u8);
-        IEnumerable<(KvLease Lease, Task<long> RemainingMs)> items = leases.WithRemainingTime(
-            request.Call,
-            view,
-            table.All.Take(LimitOf(request))
-        );
-        await WriteLimitedAsync(context.Response, items, table.LeaseCount > LimitOf(request), async item =>
+        string total = Parameters.LeaseLimit.IsIn(request.Target) ? $"\"total\":{table.LeaseCount}," : "";
+        Encoding.ASCII.GetBytes($"{{{total}\"leases\":", writer);
+        IEnumerable<(KvLease Lease, Task<long> RemainingMs)> items = leases.WithRemainingTime(request.Call, view, page);
+        await WriteLimitedAsync(context.Response, items, table.LeaseCount - skipped > LimitOf(request), async item =>
         {
             WriteLease(writer, item.Lease, await item.RemainingMs);
             writer.Write("}"u8);

@@ -1,33 +1,24 @@
 using RaftStore.Contracts;
-using RaftStore.Kvctl.Sessions;
-using RaftStore.Kvctl.Terminal;
 using RaftStore.Node.Membership;
 
-namespace RaftStore.Kvctl.Admin;
-
-/// <summary>A problem, and what to do about it, in whole sentences.</summary>
-/// <param name="IsError">True if something fails already; false if the cluster works, but is at risk.</param>
-/// <param name="Member">The member that the finding is about; null for several, or for the whole cluster.</param>
-/// <param name="Reporters">
-/// The names of the members that report this about themselves; null if only kvctl can see it.
-/// </param>
-internal sealed record Finding(
-    string Check,
-    bool IsError,
-    string Message,
-    string Advice,
-    string? Member,
-    string? Reporters = null
-);
+namespace RaftStore.Cluster.Diagnostics;
 
 /// <summary>
-/// What is wrong with a cluster, for <c>kvctl status</c> and <c>kvctl doctor</c>. Each node judges itself (ADR 55), so
-/// this adds only what no single node can know.
+/// What is wrong with a cluster, for <c>kvctl status</c>, <c>kvctl doctor</c> and the dashboard. Each node judges
+/// itself (ADR 55), so this adds only what no single node can know.
 /// </summary>
 internal static class Diagnosis
 {
-    /// <summary>The maximum lag, in entries. Even under load, a healthy follower lags by only a few batches.</summary>
-    private const long MaxLag = 10_000;
+    public const string RenewCertificate =
+        "The node's certificate or its CA has expired, or is not valid yet. Renew it, and check the clocks.";
+
+    /// <summary>A node that has just started needs a moment to connect to all of its peers.</summary>
+    private const long ConnectingMs = 5000;
+
+    private const string Heal = "End the injected faults with kvctl chaos heal, or with Heal on the dashboard.";
+
+    private const string CheckLargePackets =
+        "Check the disks, and whether the network between the peer addresses drops large packets, as a wrong MTU does (ping -M do -s 1472 HOST).";
 
     private const string CheckPeerNetwork =
         "Check the network between the peer addresses (kvctl member list), the peer certificates, and the nodes' logs.";
@@ -37,32 +28,38 @@ internal static class Diagnosis
     /// </summary>
     private static readonly TimeSpan MaxClockOffset = TimeSpan.FromSeconds(1);
 
-    /// <summary>What needs an operator now.</summary>
-    public static IEnumerable<Finding> Faults(ClusterView view)
-    {
-        // The leader may be up even if kvctl cannot reach it. Only a leader reports the health of members, so a healthy
-        // member proves that it is.
-        bool hasLeader =
-            view.Leader is { Length: > 0 }
-            && (view.HasReachableLeader || view.Rows.Any(row => row.Member?.Healthy == true));
+    /// <summary>The faults and the advice: first the errors, and then the warnings.</summary>
+    public static Finding[] All(ClusterSurvey view) =>
+        [.. Faults(view).Concat(Advice(view)).OrderByDescending(finding => finding.IsError)];
 
+    /// <summary>What needs an operator now.</summary>
+    public static IEnumerable<Finding> Faults(ClusterSurvey view)
+    {
         // Nodes that leave the clients to another cluster hold no election, and say why themselves.
         bool standsAside =
             view.HasReachableNode && view.Rows.All(row => row.Status is null or { Phase: "held" or "superseded" });
+        Finding? injected = Injected(view);
         Finding?[] found =
         [
+            injected,
+            view.HasLeader || standsAside ? null : MissingLeader(view),
             .. Reported(view, status => status.Problems),
-            hasLeader || standsAside ? null : MissingLeader(view),
-            .. view.Rows.Select(row => DiagnoseMember(row, view, hasLeader)),
+            .. view.Rows.Select(row => DiagnoseMember(row, view, view.HasLeader)),
             .. CutLinks(view),
             .. Duplicates(view),
             .. Disagreements(view),
         ];
-        return found.OfType<Finding>();
+
+        // An injected fault looks like a broken network or disk, but nobody should go and search for one.
+        return found
+            .OfType<Finding>()
+            .Select(finding =>
+                injected is not null && IsInjectable(finding) ? finding with { Advice = Heal } : finding
+            );
     }
 
     /// <summary>What is fine on a developer's machine, but a risk in production.</summary>
-    public static IEnumerable<Finding> Advice(ClusterView view) =>
+    private static IEnumerable<Finding> Advice(ClusterSurvey view) =>
         [.. Reported(view, status => status.Advice), .. Setup(view), .. Zones(view)];
 
     /// <summary>
@@ -70,7 +67,7 @@ internal static class Diagnosis
     /// need a read replica, so its problems are only warnings.
     /// </summary>
     private static IEnumerable<Finding> Reported(
-        ClusterView view,
+        ClusterSurvey view,
         Func<NodeStatus, IReadOnlyList<HealthProblem>?> select
     )
     {
@@ -84,39 +81,72 @@ internal static class Diagnosis
             HealthProblem problem = rows.Key;
             bool isError = problem.Impact != HealthImpacts.Warning && rows.Any(row => row.Member?.ReadReplica != true);
             string? member = rows.Count() == 1 ? rows.First().Name : null;
-            yield return new Finding(problem.Check, isError, problem.Message, problem.Remedy, member, Names(rows));
+            string remedy = problem.Remedy;
+
+            // A node without a quorum cannot tell voters that are down from a broken network.
+            if (problem.Check == "linearizable_read" && view.Voters.Length > 0)
+            {
+                remedy = LacksVoters(view) ? StartVoters(view) : CheckPeerNetwork;
+            }
+
+            yield return new Finding(problem.Check, isError, problem.Message, remedy, member, Names(rows));
         }
     }
 
-    private static Finding MissingLeader(ClusterView view)
+    private static bool IsInjectable(Finding finding) =>
+        finding.Check is "commit" or "disk_io" || finding.Advice is CheckPeerNetwork or CheckLargePackets;
+
+    private static Finding? Injected(ClusterSurvey view)
+    {
+        string faults = string.Concat(
+            from row in view.Rows
+            group row by InjectedFaults.Describe(row.Status?.Faults) into same
+            where same.Key.Length > 0
+            select $" {Names(same)}: {same.Key}."
+        );
+        return faults.Length == 0 ? null : Warning($"Faults are injected.{faults}", Heal, check: "faults");
+    }
+
+    private static Finding MissingLeader(ClusterSurvey view)
     {
         if (!view.HasReachableNode)
         {
             return Error("No node responds.", "Start the cluster, or name its addresses with --endpoints.");
         }
 
-        MemberRow[] voters = [.. view.Rows.Where(row => row.Member?.Role == "voter")];
+        MemberRow[] voters = view.Voters;
         int responding = voters.Count(row => row.Status is not null);
-        if (voters.Length > 0 && responding <= voters.Length / 2)
+        if (LacksVoters(view))
         {
             return Error(
                 $"The cluster has no quorum: {responding} of {voters.Length} voters respond. It serves only stale reads.",
-                "Start the other voters. If they are lost for good, see docs/recover-from-a-disaster.md."
+                StartVoters(view)
             );
         }
 
         return Error(
-            "The cluster has no leader, so it serves only stale reads.",
-            $"An election takes a few seconds, so run this again. {CheckPeerNetwork}"
+            voters.Any(row => row.IsUnknown)
+                ? "No node that could be checked has a leader, so they serve only stale reads."
+                : "The cluster has no leader, so it serves only stale reads. An election takes a few seconds.",
+            CheckPeerNetwork
         );
     }
 
-    private static IEnumerable<Finding> Disagreements(ClusterView view)
+    /// <summary>True if too few voters run to form a quorum.</summary>
+    private static bool LacksVoters(ClusterSurvey view) =>
+        view.Voters is { Length: > 0 } voters
+        && voters.Count(row => row.Status is not null || row.IsUnknown) <= voters.Length / 2;
+
+    private static string StartVoters(ClusterSurvey view) =>
+        $"Start or resume {Names(view.Voters.Where(row => row.Status is null))}. "
+        + "If they are lost for good, see docs/recover-from-a-disaster.md.";
+
+    private static IEnumerable<Finding> Disagreements(ClusterSurvey view)
     {
         if (view.ForeignNodes.Count > 0)
         {
             yield return Error(
-                $"{ClusterView.Describe(view.ForeignNodes)}.",
+                $"{view.DescribeForeignNodes()}.",
                 "Correct the endpoints, here and in your clients. --cluster-id says which cluster you mean.",
                 check: "agreement"
             );
@@ -138,13 +168,13 @@ internal static class Diagnosis
     }
 
     /// <summary>Checks the number of voters, and compares the members' timeouts, clocks and memory budgets.</summary>
-    private static IEnumerable<Finding> Setup(ClusterView view)
+    private static IEnumerable<Finding> Setup(ClusterSurvey view)
     {
-        int voters = view.Rows.Count(row => row.Member?.Role == "voter");
+        int voters = view.Voters.Length;
         if (voters > 0 && (voters == 1 || voters % 2 == 0))
         {
             yield return Warning(
-                $"A cluster of {TextFormat.Count(voters, "voter")} survives {TextFormat.Count((voters - 1) / 2, "failure")}.",
+                $"A cluster of {Count(voters, "voter")} survives {Count((voters - 1) / 2, "failure")}.",
                 "Run 3 or 5 voters: see docs/add-and-replace-nodes.md."
             );
         }
@@ -169,7 +199,7 @@ internal static class Diagnosis
         {
             string direction = row.ClockAhead > TimeSpan.Zero ? "ahead of" : "behind";
             yield return Warning(
-                $"The clock of {row.Name} is {row.ClockAhead.Duration().TotalSeconds:0} s {direction} that of this machine.",
+                $"The clock of {row.Name} is {row.ClockAhead.Duration().TotalSeconds:0} s {direction} that of {view.Observer}.",
                 "Synchronize the clocks with NTP. Consensus does not need it, but certificates, logins, backups and restores do.",
                 row.Name,
                 "clock"
@@ -193,9 +223,11 @@ internal static class Diagnosis
         }
     }
 
+    private static string Count(int count, string noun) => count == 1 ? $"1 {noun}" : $"{count} {noun}s";
+
     private static long Budget(MemberRow row) => row.Status!.Memory!.LimitBytes;
 
-    private static IEnumerable<Finding> Zones(ClusterView view)
+    private static IEnumerable<Finding> Zones(ClusterSurvey view)
     {
         // Skip a node without a rules version: it is still starting, or is loading a snapshot.
         foreach (
@@ -236,7 +268,7 @@ internal static class Diagnosis
         }
         else if (cluster.Zones?.Any(zone => zone.SurvivesLossNow == false) == true)
         {
-            yield return Warning(summary, "Bring the missing voters back, or replace them.", check: "zones");
+            yield return Warning(summary, "Mend those voters, or replace them.", check: "zones");
         }
     }
 
@@ -246,14 +278,19 @@ internal static class Diagnosis
     /// Finds pairs of members that cannot reach each other, although the leader can reach both. A broken link between
     /// followers does no harm until the leader fails.
     /// </summary>
-    private static IEnumerable<Finding> CutLinks(ClusterView view)
+    private static IEnumerable<Finding> CutLinks(ClusterSurvey view)
     {
-        MemberRow[] healthy = [.. view.Rows.Where(row => row.Member is { Healthy: true, ReadReplica: not true })];
+        MemberRow[] healthy =
+        [
+            .. view.Rows.Where(row =>
+                row is { Member: { Healthy: true, ReadReplica: not true }, Status.UptimeMs: not < ConnectingMs }
+            ),
+        ];
         return healthy.SelectMany(
             (one, i) =>
                 healthy
                     .Skip(i + 1)
-                    .Where(other => CannotReach(one, other) || CannotReach(other, one))
+                    .Where(one.IsCutFrom)
                     .Select(other =>
                         Warning(
                             $"The link between {one.Name} and {other.Name} is cut, so neither of them could lead the other.",
@@ -263,13 +300,10 @@ internal static class Diagnosis
         );
     }
 
-    private static bool CannotReach(MemberRow one, MemberRow other) =>
-        one.Status?.DisconnectedPeers?.Contains(other.Name) == true;
-
     /// <summary>
     /// Finds members that two processes have claimed to be, with the names of the peers that noticed it.
     /// </summary>
-    private static IEnumerable<Finding> Duplicates(ClusterView view) =>
+    private static IEnumerable<Finding> Duplicates(ClusterSurvey view) =>
         view
             .Rows.SelectMany(row => row.Status?.DuplicatePeers ?? [], (row, peer) => (row.Name, Peer: peer))
             .GroupBy(one => one.Peer, one => one.Name)
@@ -285,30 +319,34 @@ internal static class Diagnosis
     /// True if every silent endpoint may be a member that is down. Such a member cannot be matched with its endpoint if
     /// its client address is unknown. It is then reported only as a member.
     /// </summary>
-    private static bool CanSilentEndpointsBeMembers(ClusterView view) =>
+    private static bool CanSilentEndpointsBeMembers(ClusterSurvey view) =>
         view.Rows.Count(row => row is { Status: null, Member: null })
         <= view.Rows.Count(row => row is { Status: null, Member: not null, Address: null });
 
     /// <summary>The first problem that applies to a member; null if there is none to report.</summary>
-    private static Finding? DiagnoseMember(MemberRow row, ClusterView view, bool hasLeader)
+    private static Finding? DiagnoseMember(MemberRow row, ClusterSurvey view, bool hasLeader)
     {
         string name = row.Name ?? row.Address ?? "?";
-        string reason = row.Failure?.Message
-            ?? (
-                row.Address is null
-                    ? "its client address is unknown or has no TLS"
-                    : $"a different node is at {row.Address}"
-            );
+        string reason = row switch
+        {
+            { Failure: { } failure } => failure.Message,
+            { Address: { } address } => $"a different node is at {address}",
+            { Member.Client: null or "" } =>
+                $"its peer address is {row.Member.Peer}, and its client URL is not known yet",
+            _ => "its client URL is unusable or has no TLS",
+        };
         string silent = $"{name} does not respond: {reason.TrimEnd('.')}.";
 
         // Status is the node's own response, and null if it is silent. Member is its entry in the cluster's member
         // list, and null for an endpoint that matches no member.
         return row switch
         {
-            _ when RequestErrors.IsCertificateExpired(row.Failure) => Error(
-                silent,
-                RequestErrors.RenewCertificate,
-                row.Name
+            { Failure.IsCertificateExpired: true } => Error(silent, RenewCertificate, row.Name),
+            { Failure.IsDenied: true, IsUnknown: true } => Warning(
+                $"{name} could not be checked: {reason.TrimEnd('.')}.",
+                "Use a password or a token that every member accepts.",
+                name,
+                "permissions"
             ),
             { Status: null, Member: null } when CanSilentEndpointsBeMembers(view) => null,
             { Status: null, Member: null } => Warning(silent, "Start that node, or remove it from the endpoints."),
@@ -324,7 +362,7 @@ internal static class Diagnosis
             ),
             { Status: null, Member: { Role: "learner" } learner } => Error(
                 silent,
-                $"Start it, and read its log. If its data is lost or you do not need it, run kvctl member remove {learner.Id}.",
+                $"Start or resume it, and read its log. If its data is lost or you do not need it, run kvctl member remove {learner.Id}.",
                 name
             ),
             { Status: null, Member: { } refused }
@@ -342,7 +380,8 @@ internal static class Diagnosis
             ),
             { Status: null, Member: { } voter } => Error(
                 silent,
-                $"Start it, and read its log. If its data is lost, or is refused as an older copy, run kvctl member replace {name} --peer {voter.Peer}.",
+                $"Start or resume it, and read its log. If its data is lost, or is refused as an older copy, "
+                    + $"run kvctl member replace {name} --peer {voter.Peer}.",
                 name
             ),
             { Member: { TooSmall: true } small } => Error(
@@ -357,9 +396,8 @@ internal static class Diagnosis
                 "memory"
             ),
 
-            // The member's own health checks say more than the leader can, and Faults lists them already. The gravest
-            // problem comes first.
-            { Status.Problems: [{ Impact: not HealthImpacts.Warning }, ..] } => null,
+            // The member's own health checks say more than the leader can, and Faults lists them already.
+            { GravestFault: not null } => null,
             { Member: { ReadReplica: true, Healthy: false } } when hasLeader => Warning(
                 $"The read replica {name} is running, but has no contact with the leader.",
                 CheckPeerNetwork,
@@ -372,10 +410,10 @@ internal static class Diagnosis
             ),
             { Member.Stalled: true } => Error(
                 $"{name} responds to the leader's heartbeats, but stores none of its entries.",
-                "Check the disks, and whether the network between the peer addresses drops large packets, as a wrong MTU does (ping -M do -s 1472 HOST).",
+                CheckLargePackets,
                 name
             ),
-            _ when hasLeader && row.LagBehind(view.CommitIndex) is > MaxLag and long lag => Warning(
+            _ when hasLeader && row.LagBehind(view.CommitIndex) is > MemberRow.MaxLag and long lag => Warning(
                 $"{name} is {lag} entries behind.",
                 "Watch kvctl top. If the lag does not shrink, check the member's disk and network.",
                 name
