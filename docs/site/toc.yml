@@ -6,6 +6,7 @@ items:
   expanded: true
   items:
   - { name: Run a local cluster, href: ../run-a-local-cluster.md }
+  - { name: Watch Raft work, href: ../watch-raft-work.md }
   - { name: Develop on Windows or macOS, href: ../develop-on-windows-or-macos.md }
   - { name: Concepts, href: ../concepts.md }
   - { name: Guarantees, href: ../guarantees.md }
