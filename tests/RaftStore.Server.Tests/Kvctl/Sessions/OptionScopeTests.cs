@@ -78,6 +78,7 @@ public sealed class OptionScopeTests : IDisposable
         ["elect e v"] = Talks,
         ["status"] = Talks,
         ["top --count 1"] = Connection,
+        ["events"] = Talks,
         ["doctor"] = Talks,
         ["member list"] = Talks,
         ["member add n --peer 127.0.0.1:1"] = Talks,
