@@ -293,7 +293,7 @@ need_wine() {
   # Otherwise a program that crashes would wait in the debugger.
   export WINEDLLOVERRIDES=winedbg.exe=d
 
-  # Otherwise a copy in memory comes out wrong now and then: findings/wine-loses-half-of-avx512-registers.sh.
+  # During a garbage collection, Wine 10.0 now and then loses the upper half of a 512-bit register, which corrupts a copy in memory.
   export DOTNET_EnableAVX512=0
 
   # These would name programs for Linux. The suite tests the ones that the tool brings.

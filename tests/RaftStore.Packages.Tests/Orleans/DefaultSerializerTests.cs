@@ -66,8 +66,7 @@ public sealed class DefaultSerializerTests(Stores stores)
         Assert.Contains("\"Stock\": 0", await stores.ForSilos.GetStringAsync(Key));
     }
 
-    // Orleans' own settings write such state, and refuse to read it:
-    // findings/orleans-json-writes-state-it-cannot-read.sh.
+    // Orleans' own settings write such state, and refuse to read it: only a read checks the allowed types.
     [Fact]
     public async Task State_WithoutAttributes_ReadsBack()
     {
