@@ -59,7 +59,7 @@ public abstract record Accesses(long Reads, long Writes);
 public sealed record HotKey(byte[] Key, bool IsPrefix, long Reads, long Writes) : Accesses(Reads, Writes);
 
 /// <summary>
-/// How many keys and ranges a client accessed. A write without keys, such as a renewal, counts as one.
+/// How many keys and ranges a client accessed. A request without keys, such as a renewal, counts as one.
 /// </summary>
 /// <param name="Name">The user or token; absent without authentication.</param>
 /// <param name="Address">The client's IP address.</param>
@@ -69,7 +69,7 @@ public sealed record BusyClient(long Reads, long Writes, string? Name = null, st
 /// <summary>The response to <c>GET /v1/log</c>: the end of one node's Raft log, without its commands.</summary>
 /// <param name="Role">See <see cref="NodeStatus.Role"/>.</param>
 /// <param name="Entries">The last 12 entries, or fewer if the node has no more in memory.</param>
-public sealed record LogTail(string Name, string Role, long Term, IReadOnlyList<LogEntryInfo> Entries);
+public sealed record LogTail(string Name, string Role, long Term, long LastIndex, IReadOnlyList<LogEntryInfo> Entries);
 
 /// <summary>An entry of the Raft log.</summary>
 /// <param name="Committed">

@@ -50,4 +50,4 @@ public sealed record ClusterMemberView(
 public readonly record struct SnapshotTransfer(long HeldBytes, long LengthBytes);
 
 /// <summary>A node's last entries, oldest first, with its state at the same moment.</summary>
-public sealed record LogEnd(RaftRole Role, long Term, long CommitIndex, IReadOnlyList<EntryId> Entries);
+public sealed record LogEnd(RaftRole Role, long Term, long CommitIndex, EntryId Last, IReadOnlyList<EntryId> Entries);

@@ -268,7 +268,7 @@ internal static class Diagnosis
         }
         else if (cluster.Zones?.Any(zone => zone.SurvivesLossNow == false) == true)
         {
-            yield return Warning(summary, "Mend those voters, or replace them.", check: "zones");
+            yield return Warning(summary, "The other findings say what is wrong with those voters.", check: "zones");
         }
     }
 
@@ -293,7 +293,7 @@ internal static class Diagnosis
                     .Where(one.IsCutFrom)
                     .Select(other =>
                         Warning(
-                            $"The link between {one.Name} and {other.Name} is cut, so neither of them could lead the other.",
+                            $"The link between {one.Name} and {other.Name} is cut or too slow, so neither of them could lead the other.",
                             CheckPeerNetwork
                         )
                     )

@@ -71,7 +71,7 @@ internal sealed record MemberRow(
                 "disk_io" => "disk stuck",
                 "disk_space" => "disk full",
                 "memory" => "low on memory",
-                "quota" => Status.Quota?.ReadOnly == true ? "read-only" : "store nearly full",
+                "quota" => Status.Quota?.ReadOnly == true ? "read-only" : "store full or nearly so",
                 _ => "out of service",
             },
             (_, { Healthy: false }) when IsFromLeader => "cut off from leader",
@@ -94,6 +94,7 @@ internal sealed record MemberRow(
         Member is { Healthy: true, Stalled: not true, TooSmall: not true, Snapshot: null }
         && Status is { Phase: null or "running", Leader: not null }
         && Status.Quota?.ReadOnly != true
+        && !(Status.Quota?.UsedBytes >= Status.Quota?.LimitBytes)
         && GravestFault is null or { Check: "quota" }
         && !InjectedFaults.Disables(Status);
 

@@ -52,12 +52,15 @@ internal static class Resilience
         {
             Cluster = cluster with
             {
-                Zones = [.. zones.Select(zone => zone with { SurvivesLossNow = tolerance.Survives(zone.Name, IsUp) })],
-                ZoneSummary = tolerance.Describe(IsUp),
+                Zones = [.. zones.Select(zone => zone with { SurvivesLossNow = Survives(zone.Name) })],
+                ZoneSummary = tolerance.Describe(MayBeUp),
             },
         };
 
         bool IsUp(NodeId id) => working.Contains(voters[id.Value - 1]);
+        bool MayBeUp(NodeId id) => IsUp(id) || voters[id.Value - 1].IsUnknown;
+        bool? Survives(string zone) =>
+            tolerance.Survives(zone, IsUp) == tolerance.Survives(zone, MayBeUp) ? tolerance.Survives(zone, IsUp) : null;
     }
 
     /// <summary>

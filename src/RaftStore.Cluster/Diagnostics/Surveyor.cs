@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using RaftStore.Contracts;
 
 namespace RaftStore.Cluster.Diagnostics;
@@ -12,38 +13,26 @@ namespace RaftStore.Cluster.Diagnostics;
 /// </remarks>
 internal abstract class Surveyor
 {
+    /// <summary>After a longer survey, its first responses are out of date.</summary>
+    private static readonly TimeSpan MaxDuration = TimeSpan.FromSeconds(1);
+
+    /// <summary>The nodes that have just failed to respond. They are not asked again.</summary>
+    private MemberRow[] _failed = [];
+
     /// <param name="clusterId">The cluster that is meant; null for that of most endpoints.</param>
     /// <param name="listsSilentEndpoints">
     /// False if some endpoints are usually unused, so that a silent one gets a row only if it is a member's.
     /// </param>
     public async Task<ClusterSurvey> TakeAsync(IEnumerable<Uri> endpoints, string? clusterId, bool listsSilentEndpoints)
     {
-        StatusResponse[] initial = await Task.WhenAll(endpoints.Select(AskAsync));
-        clusterId ??= MostCommonCluster(initial);
-        StatusResponse[] responses = [.. initial.Where(response => !IsForeign(response))];
-        (ClusterStatus? cluster, bool isFromLeader) = await ClusterOfAsync(responses);
-        StatusResponse[] further = await Task.WhenAll(UnqueriedMembers(cluster, responses).Select(AskAsync));
-        responses = [.. responses, .. further.Where(response => !IsForeign(response))];
+        long start = Stopwatch.GetTimestamp();
+        ClusterSurvey survey = await TakeOnceAsync(endpoints, clusterId, listsSilentEndpoints);
+        _failed = [.. survey.Rows.Where(row => row.Failure is not null)];
 
-        // The first node may be cut off from the leader, which only now has responded.
-        if (further.Any(response => response.Status?.Role == "leader"))
-        {
-            (cluster, isFromLeader) = await ClusterOfAsync(responses);
-        }
-
-        ClusterSurvey survey = new(
-            clusterId ?? cluster?.ClusterId,
-            cluster,
-            Merge(cluster, isFromLeader, responses, listsSilentEndpoints),
-            [
-                .. initial
-                    .Where(IsForeign)
-                    .Select(response => new ForeignNode(response.Endpoint.Authority, response.Status!.ClusterId!)),
-            ]
-        );
-        return Resilience.WithZones(survey);
-
-        bool IsForeign(StatusResponse response) => response.Status?.ClusterId is { } id && id != clusterId;
+        // During the wait for a frozen node, the others may have elected a leader, or lost theirs.
+        return survey.HasReachableNode && _failed.Length > 0 && Stopwatch.GetElapsedTime(start) > MaxDuration
+            ? await TakeOnceAsync(endpoints, clusterId, listsSilentEndpoints)
+            : survey;
     }
 
     /// <summary>Returns a node's status, or else why it is unknown.</summary>
@@ -79,8 +68,43 @@ internal abstract class Surveyor
         return reported > now ? reported - now : TimeSpan.Zero;
     }
 
+    private async Task<ClusterSurvey> TakeOnceAsync(IEnumerable<Uri> endpoints, string? clusterId, bool listsSilentEndpoints)
+    {
+        StatusResponse[] initial = await Task.WhenAll(endpoints.Select(AskAsync));
+        clusterId ??= MostCommonCluster(initial);
+        StatusResponse[] responses = [.. initial.Where(response => !IsForeign(response))];
+        (ClusterStatus? cluster, bool isFromLeader) = await ClusterOfAsync(responses);
+        StatusResponse[] further = await Task.WhenAll(UnqueriedMembers(cluster, responses).Select(AskAsync));
+        responses = [.. responses, .. further.Where(response => !IsForeign(response))];
+
+        // The first node may be cut off from the leader, which only now has responded.
+        if (further.Any(response => response.Status?.Role == "leader"))
+        {
+            (cluster, isFromLeader) = await ClusterOfAsync(responses);
+        }
+
+        ClusterSurvey survey = new(
+            clusterId ?? cluster?.ClusterId,
+            cluster,
+            Merge(cluster, isFromLeader, responses, listsSilentEndpoints),
+            [
+                .. initial
+                    .Where(IsForeign)
+                    .Select(response => new ForeignNode(response.Endpoint.Authority, response.Status!.ClusterId!)),
+            ]
+        );
+        return Resilience.WithZones(survey);
+
+        bool IsForeign(StatusResponse response) => response.Status?.ClusterId is { } id && id != clusterId;
+    }
+
     private async Task<StatusResponse> AskAsync(Uri endpoint)
     {
+        if (Array.Find(_failed, row => row.Endpoint == endpoint) is { } known)
+        {
+            return new StatusResponse(endpoint, Status: null, known.Failure, ClockAhead: default);
+        }
+
         DateTime sent = DateTime.UtcNow;
         (NodeStatus? status, QueryFailure? failure) = await GetStatusAsync(endpoint);
         return new StatusResponse(endpoint, status, failure, OffsetOf(status?.Time?.ToUniversalTime() ?? sent, sent));

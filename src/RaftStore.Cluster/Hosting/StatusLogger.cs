@@ -152,8 +152,10 @@ internal sealed class StatusLogger
 
         if (before.Role == RaftRole.Leader && now.Role != RaftRole.Leader)
         {
-            NodeLog.SteppedDown(_log, TextOf(now.StepDownReason), now.Term, now.AppliedIndex);
-            Timeline.Add(new TimelineEvent("stepped-down", before.Term, now.Id, _name, TextOf(now.StepDownReason)));
+            string silent = string.Join(", ", now.SilentMembers.Select(id => now.Configuration.Find(id)?.Name));
+            string reason = TextOf(now.StepDownReason) + (silent.Length > 0 ? $" (silent: {silent})" : "");
+            NodeLog.SteppedDown(_log, reason, now.Term, now.AppliedIndex);
+            Timeline.Add(new TimelineEvent("stepped-down", before.Term, now.Id, _name, reason));
         }
 
         if (now.LeaderFailures > before.LeaderFailures)
@@ -235,8 +237,9 @@ internal sealed class StatusLogger
     {
         (long first, (long last, long term), bool isForSnapshot) = discard;
         string entries = first == last ? $"entry {last}" : $"entries {first} to {last}";
-        string reason = isForSnapshot ? "the leader's snapshot replaces its log" : "the leader's log differs";
-        return $"its uncommitted {entries} (term {term}), because {reason}";
+        return isForSnapshot
+            ? $"its copy of {entries} (term {term}) for the leader's snapshot, which has whatever was committed"
+            : $"its uncommitted {entries} (term {term}), because the leader's log differs";
     }
 
     private static string TextOf(StepDownReason reason) =>

@@ -30,7 +30,7 @@ internal sealed record StateCaptureInput(TaskCompletionSource<CapturedState?> Co
 internal sealed record ClusterStatusInput(TaskCompletionSource<ClusterView> Completion, long DeadlineMs);
 
 /// <summary>A local request for the end of the log.</summary>
-internal sealed record LogEndInput(int Count, TaskCompletionSource<LogEnd?> Completion);
+internal sealed record LogEndInput(int Count, long ThroughIndex, TaskCompletionSource<LogEnd?> Completion);
 
 /// <summary>A local request to ask each member for the newest rules version that it supports.</summary>
 internal sealed record RulesVersionsInput(TaskCompletionSource<IReadOnlyDictionary<NodeId, RulesVersion>?> Completion);

@@ -49,7 +49,7 @@ internal sealed class ClusterStatusHandler(LoopContext context, PeerRpc rpc, App
     private void Handle(LogEndInput input)
     {
         RaftNode core = context.Core;
-        context.Respond(input.Completion, new(core.Role, core.Term, core.CommitIndex, core.LastEntries(input.Count)));
+        context.Respond(input.Completion, new(core.Role, core.Term, core.CommitIndex, core.LastEntry, core.LastEntries(input.Count, input.ThroughIndex)));
     }
 
     /// <summary>

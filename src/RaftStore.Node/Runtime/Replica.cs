@@ -207,9 +207,9 @@ public sealed class Replica
     /// <summary>
     /// Reads the last entries of the log; null if the node is stopping, or if too many requests are queued.
     /// </summary>
-    public ValueTask<LogEnd?> ReadLogEndAsync(int count)
+    public ValueTask<LogEnd?> ReadLogEndAsync(int count, long throughIndex = 0)
     {
-        LogEndInput input = new(count, new(TaskCreationOptions.RunContinuationsAsynchronously));
+        LogEndInput input = new(count, throughIndex, new(TaskCreationOptions.RunContinuationsAsynchronously));
         return _inputs.TryAddControlRequest(input) ? new(input.Completion.Task) : default;
     }
 

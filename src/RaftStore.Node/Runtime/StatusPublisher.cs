@@ -34,6 +34,9 @@ internal sealed class StatusPublisher
     private long _contactCheckedMs;
     private ImmutableArray<NodeId> _silentMembers = [];
 
+    // The members that were silent for half the timeout. A leader steps down before it could find them silent for all of it.
+    private ImmutableArray<NodeId> _lateMembers = [];
+
     public StatusPublisher(LoopContext context, LogState log, SnapshotScheduler snapshots)
     {
         _context = context;
@@ -180,34 +183,35 @@ internal sealed class StatusPublisher
 
     private void FindSilentMembers()
     {
-        long nowMs = _context.NowMs;
         if (!_context.IsLeader)
         {
-            _silentMembers = [];
+            _silentMembers = _context.Core.StepDownReason == StepDownReason.NoQuorum ? _lateMembers : [];
         }
-        else if (nowMs - _contactCheckedMs >= ContactCheckMs)
+        else if (_context.NowMs - _contactCheckedMs >= ContactCheckMs)
         {
-            _contactCheckedMs = nowMs;
-            NoteSilentMembers(nowMs - _leaderSinceMs);
+            _contactCheckedMs = _context.NowMs;
+            int timeoutMs = _context.Options.Raft.MinElectionTimeoutMs;
+            IReadOnlyList<MemberProgress> members = _context.Core.Progress;
+            _lateMembers = SilentFor(members, timeoutMs / 2);
+            ImmutableArray<NodeId> silent = SilentFor(members, timeoutMs);
+            if (!silent.SequenceEqual(_silentMembers))
+            {
+                _silentMembers = silent;
+            }
         }
     }
 
-    /// <param name="ledMs">How long this node has led, and so how long a member that never responded is silent.</param>
-    private void NoteSilentMembers(long ledMs)
-    {
-        int timeoutMs = _context.Options.Raft.MinElectionTimeoutMs;
-        NodeId[] silent =
+    /// <summary>A voter that has never responded is silent since the election. Such a learner may not have started yet.</summary>
+    private ImmutableArray<NodeId> SilentFor(IReadOnlyList<MemberProgress> members, int durationMs) =>
         [
-            .. _context
-                .Core.Progress.Where(member => (member.LastContactMs < 0 ? ledMs : member.LastContactMs) > timeoutMs)
-                .Where(member => member.LastContactMs >= 0 || _context.Core.Configuration.IsVoter(member.Id))
+            .. members
+                .Where(member =>
+                    member.LastContactMs >= 0
+                        ? member.LastContactMs > durationMs
+                        : _context.NowMs - _leaderSinceMs > durationMs && _context.Core.Configuration.IsVoter(member.Id)
+                )
                 .Select(member => member.Id),
         ];
-        if (!silent.SequenceEqual(_silentMembers))
-        {
-            _silentMembers = [.. silent];
-        }
-    }
 
     private void UpdateCounters()
     {

@@ -169,15 +169,18 @@ public sealed partial class RaftNode
         return _state.Staleness.AsOfMs < 0 ? -1 : Math.Max(0, nowMs - _state.Staleness.AsOfMs);
     }
 
-    /// <summary>
-    /// The last entries of the log, oldest first. There are fewer if the older ones have left the memory.
-    /// </summary>
-    public EntryId[] LastEntries(int count) =>
+    /// <summary>The last entries up to an index, oldest first. There are fewer if older ones have left the memory.</summary>
+    /// <param name="throughIndex">If it is not in memory, the entries at the end of the log are returned.</param>
+    public EntryId[] LastEntries(int count, long throughIndex)
+    {
+        long last = throughIndex > Log.Base.Index ? Math.Min(throughIndex, Log.Last.Index) : Log.Last.Index;
+        return
         [
             .. Enumerable
                 .Range(1, count)
-                .Select(position => Log.Last.Index - count + position)
+                .Select(position => last - count + position)
                 .Where(index => index >= Math.Max(1, Log.Base.Index))
                 .Select(index => new EntryId(index, Log.TermAt(index))),
         ];
+    }
 }

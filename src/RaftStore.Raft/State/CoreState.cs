@@ -321,7 +321,9 @@ internal sealed class CoreState
             // Discard the whole log (thesis §5.3). Disk writes in progress belong to the old log, so they must not
             // advance the durable index.
             Truncations++;
-            if (Log.Last.Index > CommitIndex)
+
+            // A snapshot of the log's last term continues that log, so it has all of its entries.
+            if (Log.Last.Index > CommitIndex && Log.Last.Term != last.Term)
             {
                 LastDiscard = new DiscardedEntries(CommitIndex + 1, Log.Last, IsForSnapshot: true);
             }

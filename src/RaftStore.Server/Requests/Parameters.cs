@@ -211,6 +211,12 @@ internal static class Parameters
         isSingle: true
     );
 
+    public static readonly Parameter<long?> Through = Number(
+        "through",
+        "The index of the last entry to show.",
+        "must be a whole number."
+    );
+
     public static readonly Parameter<string> SnapshotConsistency = Choice(
         Consistency.Name,
         Consistency.Description,

@@ -703,9 +703,8 @@ internal sealed class KvService(
 
         // The audit log and the traffic sampler learn a read's keys by observing its permission checks. So for them,
         // the view is restricted even if authentication is off.
-        Action<KvRange, KeyAccess>? observer = constraints is { ReadsKeys: true, IsInspection: false }
-            ? traffic.Sample(call.Caller, isWrite: false)
-            : null;
+        Action<KvRange, KeyAccess>? sample = traffic.Sample(call.Caller, isWrite: false);
+        Action<KvRange, KeyAccess>? observer = constraints is { ReadsKeys: true, IsInspection: false } ? sample : null;
         if (view?.Table<AuthView>() is { } rules && (rules.IsEnabled || call.Audit is not null || observer is not null))
         {
             AccountPermissions granted = call.Caller.PermissionsBy(rules, host);

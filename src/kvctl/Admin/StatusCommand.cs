@@ -82,7 +82,7 @@ internal static class StatusCommand
             }
 
             PrintDataKeys(session, view);
-            PrintLogs(session, [.. logs.Select(log => log.Tail)]);
+            PrintLogs(session, view, [.. logs.Select(log => log.Tail)]);
             LearnerNotes.Print(session, view.Cluster);
         }
 
@@ -104,7 +104,7 @@ internal static class StatusCommand
         );
     }
 
-    private static void PrintLogs(Session session, LogTail[] logs)
+    private static void PrintLogs(Session session, ClusterSurvey view, LogTail[] logs)
     {
         if (logs.Length == 0)
         {
@@ -116,10 +116,14 @@ internal static class StatusCommand
             session.Io,
             ["member", "role", "term", "end of the log"],
             logs.Select(log =>
-                new[] { log.Name, log.Role, $"{log.Term}", string.Join(' ', log.Entries.Select(Describe)) }
+                new[] { log.Name, RoleOf(log), $"{log.Term}", string.Join(' ', log.Entries.Select(Describe)) }
             )
         );
         session.PrintWrapped("An entry is INDEX:TERM. With ?, the member does not know it to be committed.");
+
+        // The survey tells spares and read replicas from other learners.
+        string RoleOf(LogTail log) =>
+            (log.Role == "learner" ? view.Rows.LastOrDefault(row => row.Name == log.Name)?.Role : null) ?? log.Role;
 
         static string Describe(LogEntryInfo entry) => $"{entry.Index}:{entry.Term}{(entry.Committed ? "" : "?")}";
     }

@@ -7,11 +7,9 @@ using RaftStore.Kvctl.Terminal;
 namespace RaftStore.Kvctl.Sessions;
 
 /// <summary>Asks a session's endpoints and their members directly.</summary>
-/// <param name="failed">The nodes that have just failed to respond. They are not asked again.</param>
 internal sealed class SessionSurveyor(
     Session session,
     RaftStoreClient client,
-    MemberRow[] failed,
     CancellationToken cancellationToken
 ) : Surveyor
 {
@@ -28,17 +26,10 @@ internal sealed class SessionSurveyor(
     public static async Task<ClusterSurvey> TakeAsync(Session session, CancellationToken cancellationToken)
     {
         TimeSpan shortTimeout = ShortTimeoutOf(session);
-        ClusterSurvey view = await TakeAsync(session, shortTimeout, failed: [], cancellationToken);
+        ClusterSurvey view = await TakeAsync(session, shortTimeout, cancellationToken);
         if (!view.HasReachableNode && shortTimeout < session.Timeout)
         {
-            view = await TakeAsync(session, session.Timeout - shortTimeout, failed: [], cancellationToken);
-        }
-
-        MemberRow[] failed = [.. view.Rows.Where(row => row.Failure is not null)];
-        if (view.HasReachableNode && !view.HasReachableLeader && failed.Length > 0)
-        {
-            // During the wait for a frozen node, the others may have elected a leader.
-            view = await TakeAsync(session, shortTimeout, failed, cancellationToken);
+            view = await TakeAsync(session, session.Timeout - shortTimeout, cancellationToken);
         }
 
         return view;
@@ -100,11 +91,6 @@ internal sealed class SessionSurveyor(
 
     protected override async Task<(NodeStatus? Status, QueryFailure? Failure)> GetStatusAsync(Uri endpoint)
     {
-        if (Array.Find(failed, row => row.Endpoint == endpoint) is { } known)
-        {
-            return (null, known.Failure);
-        }
-
         try
         {
             return (await client.Maintenance.StatusAsync(endpoint, cancellationToken), null);
@@ -153,12 +139,11 @@ internal sealed class SessionSurveyor(
     private static async Task<ClusterSurvey> TakeAsync(
         Session session,
         TimeSpan timeout,
-        MemberRow[] failed,
         CancellationToken cancellationToken
     )
     {
         using RaftStoreClient client = Connect(session, timeout);
-        SessionSurveyor surveyor = new(session, client, failed, cancellationToken);
+        SessionSurveyor surveyor = new(session, client, cancellationToken);
         ClusterSurvey view = await surveyor.TakeAsync(
             session.Endpoints,
             session.ClusterId,

@@ -510,8 +510,8 @@ public sealed class BrowserTests
 
         await Concurrently.RunAsync(60, i => cluster.PutAsync(node, $"hot-{i % 2}", "1"));
         await browser.FollowAsync("Changes");
-        await Expect(rows).ToContainTextAsync(["60 writes", "old-2"]);
-        await browser.FollowAsync("60 revisions");
+        await Expect(rows).ToContainTextAsync(["29 earlier repeats", "29 earlier repeats", "old-2"]);
+        await browser.FollowAsync("29 earlier repeats");
         await Expect(rows.Filter(new() { HasText = "hot-" })).ToHaveCountAsync(20);
     }
 
@@ -651,6 +651,7 @@ public sealed class BrowserTests
         await Expect(browser.Page.GetByRole(AriaRole.Status)).ToContainTextAsync("No details of n2, n3.");
         await Expect(browser.Card("Alarms")).ToContainTextAsync("n1 cannot pass your certificate on.");
         await Expect(browser.Card("Voters")).ToContainTextAsync("Unknown");
+        await Expect(browser.Card("Timeline")).ToContainTextAsync("No report from n2, n3");
         await browser.CheckLooksAsync("certificate");
         await browser.Button("Log in").ClickAsync();
         await LogInAsync(browser, "ada", "long and secret");

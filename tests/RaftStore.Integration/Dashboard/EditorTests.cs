@@ -97,6 +97,11 @@ public sealed class EditorTests : IAsyncLifetime
         await Expect(Value).ToHaveValueAsync("a\nb");
         await SaveAsync();
         Assert.Equal("a\r\nb", (await _cluster.GetAsync(Node, "pasted")).Value);
+
+        await EditAsync("mixed", "");
+        await _browser.Page.EvaluateAsync("navigator.clipboard.writeText('a\\r\\nb\\n')");
+        await Value.PressAsync("Control+v");
+        await Expect(Value).ToHaveValueAsync("61 0d 0a 62 0a");
     }
 
     [Fact]
@@ -131,6 +136,21 @@ public sealed class EditorTests : IAsyncLifetime
         await SaveAsync();
         await Expect(_browser.Card("Key").Locator("pre")).ToHaveTextAsync("5s");
         await Expect(_browser.Card("Key")).Not.ToContainTextAsync("Lease");
+    }
+
+    [Fact]
+    public async Task Conflict_WithAWriteThatAddedATtl_AsksWhetherTheKeyExpires()
+    {
+        await EditAsync("a", "old", "mine");
+        await SendAsync(Node, "PUT /v1/kv/a?ttl=1h", "theirs");
+
+        await _browser.Button("Save").ClickAsync();
+
+        await Expect(Alert).ToContainTextAsync("Not saved.");
+        await Expect(_browser.Page.GetByLabel("Expires")).ToHaveValueAsync("");
+        await _browser.Page.GetByLabel("Expires").SelectOptionAsync("lease");
+        await SaveAsync("Overwrite");
+        await Expect(_browser.Card("Key")).ToContainTextAsync(new Regex("Version3.*Lease"));
     }
 
     [Fact]

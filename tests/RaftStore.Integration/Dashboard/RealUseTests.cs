@@ -151,6 +151,24 @@ public sealed class RealUseTests
     }
 
     [Fact]
+    public async Task Changes_EditsBesideFloodsUnderTheSameRoot_KeepTheirNames()
+    {
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(1);
+        TestNode node = cluster.Nodes[0];
+        await cluster.PutAsync(node, "prod/config/limit", "1");
+        await Concurrently.RunAsync(5, _ => SendAsync(node, "PUT /v1/kv/prod/config/timeout"));
+        await Concurrently.RunAsync(180, i => SendAsync(node, $"PUT /v1/kv/prod/services/node-{i % 30}/beat"));
+        await Concurrently.RunAsync(100, i => SendAsync(node, $"PUT /v1/kv/prod/sessions/{i}"));
+        await Concurrently.RunAsync(100, i => SendAsync(node, $"PUT /v1/kv/job-{i}"));
+        await using Browser browser = await Browser.OpenAsync(node);
+
+        await browser.FollowAsync("Changes");
+
+        await Expect(browser.Card("Changes").Locator(".feed > li"))
+            .ToContainTextAsync(["No common prefix", "prod/sessions/…", "prod/services/…", "prod/config/timeout", "prod/config/limit"]);
+    }
+
+    [Fact]
     public async Task Locks_MoreThanAPageOnALaptop_AreCountedFoundAndOpened()
     {
         using LoopbackCluster cluster = await LoopbackCluster.StartAsync(1);

@@ -131,6 +131,9 @@ public sealed class TruthTests
         await Expect(uncommitted.First).ToBeVisibleAsync();
         await Expect(browser.Card("Voters")).ToContainTextAsync($"4 of 5 can write{Survives}");
         await Expect(browser.Card("Timeline")).ToContainTextAsync($"{old.Name} stopped responding");
+        await Concurrently.RunAsync(30, i => cluster.PutAsync(next, $"later-{i}", "1"));
+        await Expect(browser.Page.GetByLabel($"Log of {next.Name}")).ToContainTextAsync("continues to entry");
+        await Expect(browser.Card("Logs")).Not.ToContainTextAsync("not aligned");
         await browser.CheckLooksAsync("diverged");
         Assert.Matches($@"{old.Name} .* \d+:\d+[?]", await KvctlAsync(next, "status", "--log"));
 

@@ -82,7 +82,7 @@ internal sealed class InspectionEndpoints(
             .MapGet("/v1/log", LogAsync)
             .RequirePermission(RequiredPermission.Metrics)
             .Needs(RequestKind.ClusterStatus)
-            .Describe<LogTail>("Show the end of this node's Raft log");
+            .Describe<LogTail>("Show the end of this node's Raft log", [Parameters.Through]);
     }
 
     /// <summary>The body of <c>GET /v1/traffic</c>.</summary>
@@ -206,7 +206,7 @@ internal sealed class InspectionEndpoints(
     /// <summary>Handles <c>GET /v1/log</c>.</summary>
     private async ValueTask<Problem?> LogAsync(HttpContext context, ApiRequest request)
     {
-        if (await node.StartedReplica.ReadLogEndAsync(LogEntries) is not { } end)
+        if (await node.StartedReplica.ReadLogEndAsync(LogEntries, Parameters.Through.Of(request.Target) ?? 0) is not { } end)
         {
             return OutcomeMapper.OfRead(RefusalReason.Overloaded);
         }
@@ -216,7 +216,7 @@ internal sealed class InspectionEndpoints(
             .. end.Entries.Select(entry => new LogEntryInfo(entry.Index, entry.Term, entry.Index <= end.CommitIndex)),
         ];
         string role = ClusterEndpoints.RoleName(node.StartedReplica.Status with { Role = end.Role });
-        return common.WriteJson(context.Response, new LogTail(settings.Name, role, end.Term, entries));
+        return common.WriteJson(context.Response, new LogTail(settings.Name, role, end.Term, end.Last.Index, entries));
     }
 
     /// <summary>

@@ -1,8 +1,13 @@
 // Folds many revisions into one row, so that heartbeats and imports do not bury an edit.
-import { folderOf } from './bytes.js';
 
 /** A few edits by hand each keep their row. */
 const MAX_UNFOLDED = 3;
+
+/** Keys without a folder have nothing in common, so only a flood of them is folded. */
+const MAX_UNFOLDED_AT_TOP = 50;
+
+/** Writes below a folder with at most this many entries get a row for each entry. */
+const MAX_ENTRIES = 5;
 
 /** A longer pause ends a run of changes. */
 const MAX_RUN_PAUSE_MS = 10_000;
@@ -20,7 +25,16 @@ const likenessOf = ({ changes: [first], commonPrefix, puts, deletes, authorKind,
 /** Up to the first separator; empty for a name without one. */
 const topOf = revision => nameOf(revision).match(/^\/?[^/:]+[/:]/)?.[0] ?? '';
 
-/** Names the row of each revision. Below one top-level prefix, all repeated writes are one row, and so is one author's run of writes or of deletions.
+/** Divides a row of writes by their folders, so that an edit of a setting does not join the heartbeats of another folder. */
+function divide(row, revisions, folder, rows) {
+  const entries = Map.groupBy(revisions, one => nameOf(one).slice(folder.length).match(/^[^/:]*[/:]?/)[0]);
+  for (const [entry, part] of entries.size > MAX_ENTRIES ? [['', revisions]] : entries) {
+    if (/[/:]$/.test(entry)) divide(row, part, folder + entry, rows);
+    else part.forEach(one => rows.set(one, `${row} ${folder}${entry}`));
+  }
+}
+
+/** Names the row of each revision. Below one top-level prefix, the repeated writes belong together, and so does one author's run of writes or of deletions.
  * Other changes may lie between. `repeats` collects the likenesses that have repeated, because a list that is cut to its rows may no longer show that. */
 export function foldedRowsOf(revisions, repeats) {
   for (const [likeness, alike] of Map.groupBy(revisions, likenessOf)) {
@@ -36,14 +50,18 @@ export function foldedRowsOf(revisions, repeats) {
     // The writes before and after a deletion are two stories.
     const isDeletion = one.deletes > 0;
     if (isDeletion) latest.delete(`false ${writer}`);
-    if (one.deletes >= LARGE_DELETION_KEYS || (!isDeletion && !folderOf(nameOf(one)))) return null;
+    if (one.deletes >= LARGE_DELETION_KEYS) return null;
     const time = Date.parse(one.time);
     const id = `${isDeletion} ${writer}`;
     const run = latest.get(id)?.time - time <= MAX_RUN_PAUSE_MS ? latest.get(id) : { row: one.revision, length: 0 };
     latest.set(id, Object.assign(run, { time, length: run.length + 1 }));
     return run;
   });
-  return revisions.map((one, i) => runs[i]?.length > MAX_UNFOLDED ? runs[i].row : likenessOf(one));
+  const isFolded = (one, i) => runs[i]?.length > (one.deletes > 0 || topOf(one) ? MAX_UNFOLDED : MAX_UNFOLDED_AT_TOP);
+  const rows = new Map(revisions.map((one, i) => [one, isFolded(one, i) ? runs[i].row : likenessOf(one)]));
+  const writes = revisions.filter((one, i) => one.deletes === 0 && isFolded(one, i));
+  for (const [row, folded] of Map.groupBy(writes, one => rows.get(one))) divide(row, folded, '', rows);
+  return [...rows.values()];
 }
 
 /** Like foldedRowsOf, but only for the runs that add up to a large deletion. Every other revision gets the row null, which is not shown. */

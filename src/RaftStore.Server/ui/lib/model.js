@@ -19,7 +19,8 @@ export function describeCluster({ self: own, cluster, members: rows, leader: lea
   // A read replica needs only its link to the leader.
   const links = members.flatMap((a, i) => members.slice(i + 1).map(b => ({ a, b, state: linkState(a, b, leader) })))
     .filter(({ a, b }) => !(a.readReplica || b.readReplica) || a === leader || b === leader);
-  return { ...verdict, cluster, own, members, leader, self, links, caller: describeCaller(caller) };
+  const silent = members.filter(member => !member.status?.role).map(member => member.name).join(', ');
+  return { ...verdict, cluster, own, members, leader, self, links, gap: silent && `No report from ${silent}`, caller: describeCaller(caller) };
 }
 
 function linkState(a, b, leader) {

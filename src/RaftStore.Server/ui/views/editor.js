@@ -1,9 +1,9 @@
 // Edits a value. It saves only if the key has not changed meanwhile, and keeps the text whatever happens.
 import { html, useEffect, useMemo, useRef, useState } from '../lib/preact.js';
 import { readKey, writeKey } from '../lib/api.js';
-import { parseKey } from '../lib/bytes.js';
+import { encode, parseKey } from '../lib/bytes.js';
 import { areEqual, bytesOf, draftOf, findJsonError } from '../lib/draft.js';
-import { useAction } from '../lib/hooks.js';
+import { mayLeave, useAction } from '../lib/hooks.js';
 import { Failure } from './components.js';
 import { Author } from './history.js';
 import { Diff } from './value.js';
@@ -15,29 +15,28 @@ export const isEditing = () => document.querySelector('form.editor') !== null;
 export function Editor({ name, nameHint, base, bytes, wasLeased, onDone }) {
   const [initial] = useState(() => draftOf(bytes));
   const [draft, setDraft] = useState(initial);
-  const [fields, setFields] = useState({ key: nameHint, ttl: '', message: '' });
+
+  // An empty expiry must be chosen before a save. So a key never becomes permanent, or begins to expire, by default.
+  const initialExpiry = base.lease ? 'lease' : wasLeased ? '' : 'never';
+  const [fields, setFields] = useState({ key: nameHint, expiry: initialExpiry, ttl: '', message: '' });
+  const { expiry } = fields;
   const [theirs, setTheirs] = useState(null);
   const [run, { busy, error }] = useAction();
   const form = useRef();
   const unconfirmed = useRef([]);
   useEffect(() => {
     form.current.querySelector('input, textarea').focus({ preventScroll: true });
-    form.current.closest('.card').scrollIntoView({ block: 'nearest' });
   }, []);
+  useEffect(() => void form.current.scrollIntoView({ block: 'nearest' }), [theirs]);
 
-  // A key that would have expired never becomes permanent by default.
   const replaced = theirs ?? base;
-  const mustChoose = wasLeased || (base.lease && !replaced.bytes);
-  const byDefault = replaced.lease ? 'lease' : mustChoose ? '' : 'never';
-  const expiry = fields.expiry === 'lease' ? byDefault : fields.expiry ?? byDefault;
-
   const finish = key => {
     delete form.current?.dataset.unsaved;
     onDone(key);
   };
   const write = async (key, mine) => {
     try {
-      const ttl = expiry === 'ttl' ? fields.ttl.trim() : null;
+      const ttl = expiry === 'ttl' ? fields.ttl.replace(/(\d+)d/, (_, days) => `${24 * days}h`) : null;
       await writeKey(key, mine, replaced, { lease: expiry === 'lease' ? replaced.lease : null, ttl, message: fields.message });
       finish(key);
     } catch (failure) {
@@ -46,6 +45,7 @@ export function Editor({ name, nameHint, base, bytes, wasLeased, onDone }) {
       const found = await readKey(key);
       const isMine = found.bytes && unconfirmed.current.some(sent => areEqual(sent, found.bytes));
       setTheirs({ ...found, isMine });
+      if (expiry !== 'ttl' && (found.lease ?? null) !== (replaced.lease ?? null)) setFields({ ...fields, expiry: '' });
     }
   };
   const save = event => {
@@ -61,27 +61,37 @@ export function Editor({ name, nameHint, base, bytes, wasLeased, onDone }) {
     if (next.isHex === draft.isHex) throw new Error('These bytes are not plain text with one kind of line end. Edit them in hexadecimal.');
     setDraft(next);
   });
-  const load = ({ target: { files: [file] } }) => file && run(async () => setDraft(draftOf(new Uint8Array(await file.arrayBuffer()))));
+  const load = ({ target: { files: [file] } }) => file && mayLeave() && run(async () => setDraft(draftOf(new Uint8Array(await file.arrayBuffer()))));
   const revise = change => setDraft(last => ({ ...last, ...change, jsonError: null }));
 
   // The text area drops the CR of pasted lines. They decide the line end, unless other lines stay.
-  const paste = ({ clipboardData, target: { value, selectionStart, selectionEnd } }) => {
-    const pasted = clipboardData.getData('text/plain');
-    const staying = value.slice(0, selectionStart) + value.slice(selectionEnd);
-    if (pasted.includes('\n') && !staying.includes('\n')) revise({ lineEnd: pasted.includes('\r\n') ? '\r\n' : '\n' });
+  const paste = event => {
+    const { value, selectionStart, selectionEnd } = event.target;
+    const pasted = event.clipboardData.getData('text/plain');
+    const next = draftOf(encode(value.slice(0, selectionStart) + pasted + value.slice(selectionEnd)));
+    if (draft.isHex || !/[\r\n]/.test(pasted) || (value.slice(0, selectionStart) + value.slice(selectionEnd)).includes('\n')) return;
+    if (next.isHex) event.preventDefault();
+    revise(next.isHex ? next : { lineEnd: next.lineEnd });
   };
-  const field = id => ({ name: id, value: fields[id], onInput: ({ target }) => setFields({ ...fields, [id]: target.value }) });
+  const field = id => ({
+    name: id,
+    value: fields[id],
+    onInput: ({ target }) => {
+      setFields({ ...fields, [id]: target.value, ...id === 'key' && theirs && { expiry: initialExpiry } });
+      if (id === 'key') setTheirs(null);
+    },
+  });
   const toValue = event => {
     if (event.key !== 'Enter') return;
     event.preventDefault();
     form.current.elements.text.focus();
   };
-  const isUnsaved = draft.text !== initial.text || draft.lineEnd !== initial.lineEnd || fields.message !== '';
+  const isUnsaved = draft.text !== initial.text || draft.lineEnd !== initial.lineEnd || expiry !== initialExpiry || fields.message !== '';
   return html`
     <form class="editor" ref=${form} data-unsaved=${isUnsaved || null} onSubmit=${save}>
       <fieldset class="stack" disabled=${busy}>
         ${name == null && html`
-          <label>Key<input class="key" required spellcheck=${false} ...${field('key')} onKeyDown=${toValue} onChange=${() => setTheirs(null)} /></label>
+          <label>Key<input class="key" required spellcheck=${false} ...${field('key')} onKeyDown=${toValue} /></label>
           <p class="muted">${'\\xNN is one byte, and \\x5c a backslash. Every other character stands for itself.'}</p>`}
         <textarea name="text" aria-label="Value" rows="8" spellcheck=${false} value=${draft.text} onPaste=${paste}
           onInput=${({ target }) => revise({ text: target.value })} />
@@ -89,14 +99,14 @@ export function Editor({ name, nameHint, base, bytes, wasLeased, onDone }) {
         ${draft.jsonError && html`<p class="notice warn" role="alert"><b>Not saved.</b> The value was valid JSON, and yours is not. ${draft.jsonError}</p>`}
         <div class="fields">
           <label>Expires
-            <select required ...${field('expiry')} value=${expiry}>
-              ${expiry === '' && html`<option value="">Choose: its lease has ended</option>`}
+            <select required ...${field('expiry')}>
+              ${expiry === '' && html`<option value="">Choose: the lease has ${replaced.bytes ? 'changed' : 'ended'}</option>`}
               ${replaced.lease && html`<option value="lease">With its lease</option>`}
               <option value="never">Never</option>
               <option value="ttl">After a TTL</option>
             </select>
           </label>
-          ${expiry === 'ttl' && html`<label>TTL<input required pattern="[0-9]+(ms|s|m|h)" placeholder="30s, 10m or 2h" ...${field('ttl')} /></label>`}
+          ${expiry === 'ttl' && html`<label>TTL<input required placeholder="30s, 10m or 7d" ...${field('ttl')} /></label>`}
           <label>Message<input placeholder="Why, for the history" ...${field('message')} /></label>
         </div>
         <${Failure} error=${error} />

@@ -78,7 +78,7 @@ export function Key({ name, at, caller, onChange }) {
     ${current.bytes && html`<button onClick=${() => download(name, current.bytes)}>Download</button>`}
     ${current.bytes && mayWrite && html`<button onClick=${() => setDeleting(current)}>Delete</button>`}`;
   return html`
-    <${Card} title="Key" note=${!at && !mayWrite && 'You may only read it'} actions=${actions}>
+    <${Card} title="Key" note=${current && !at && !mayWrite && 'You may only read it'} actions=${actions}>
       <h3 class="key">${showKey(name)}</h3>
       ${current?.bytes && html`<${Facts} ...${current} isPast=${at} />`}
       <${Failure} error=${error} />

@@ -26,13 +26,13 @@ export function Keys({ parameters: { prefix = '', key, at, ...now }, model: { ca
   const isWatching = wantsWatch && !at;
 
   // The text may be a search instead of a prefix. Changes and reverts are then about what it has found.
-  const scope = key && !key.startsWith(prefix) ? key : matched ?? prefix;
+  const scope = key && !key.startsWith(prefix) ? { prefix: key } : matched ?? { prefix };
   const created = name => {
     setChanges(changes + 1);
     location.assign(name ? keyLink(name) : link('keys', { prefix }));
   };
   const actions = html`
-    <a class="button" href=${link('changes', { prefix: scope, until: at })}>Who changed these?</a>
+    ${scope.prefix !== undefined && html`<a class="button" href=${link('changes', { prefix: scope.prefix, until: at })}>Who changed these?</a>`}
     ${!at && html`
       <button aria-pressed=${isWatching} onClick=${() => setWantsWatch(!isWatching)}>Watch</button>
       ${caller.mayWriteBelow(parseKey(folderOf(prefix))) && html`<a class="button" href=${link('keys', { prefix, create: 1 })}>New key</a>`}`}`;
@@ -63,7 +63,8 @@ function Past({ prefix, scope, selected, at, caller }) {
         <b>This is the past, and read-only.</b> You see revision ${data?.revision ?? at}
         ${data?.nextChangeTime && `, which lasted until ${time(data.nextChangeTime)}`}.
       </span>
-      ${caller.mayWriteBelow(parseKey(scope)) && html`<a class="button" href=${link('changes', { prefix: scope, to: at })}>Revert to this…</a>`}
+      ${scope.prefix !== undefined && !scope.isWider && caller.mayWriteBelow(parseKey(scope.prefix)) && html`
+        <a class="button" href=${link('changes', { prefix: scope.prefix, to: at })}>Revert to this…</a>`}
       <a class="button" href=${link('keys', { prefix, key: selected })}>Back to now</a>
     </div>`;
 }
@@ -83,7 +84,7 @@ function Level({ prefix, at, selected, changes, caller }) {
           <svg viewBox="0 0 16 16" class=${isPrefix ? 'folder' : ''} aria-hidden="true">
             <path d=${isPrefix ? 'M1.5 3h4.5l1.5 2h7v8h-13z' : 'M3.5 1.5h6l3 3v10h-9zM9.5 1.5v3h3'} />
           </svg>
-          <span class="key">${showKey(key.slice(folder.length) || key)}</span><span class="muted">${isPrefix ? count(keys, 'key') : size(bytes)}</span>
+          <span class="key">${showKey(key.slice(folder.length) || key)}</span><span class="muted">${isPrefix ? count(keys, 'key') : size(bytes - key.length)}</span>
         </a>
       </li>`;
   };
@@ -109,7 +110,7 @@ function Readable({ ranges, prefix, at }) {
       : html`<li class="key">${showKey(start)} up to ${end ? showKey(end) : 'the last key'}</li>`;
   };
   return ranges.length > 0 ? html`<p class="muted">You may read only these:</p><ul class="entries">${ranges.map(entry)}</ul>`
-    : !prefix && html`<p class="muted">You may read no keys.</p>`;
+    : prefix === folderOf(prefix) && html`<p class="muted">You may read no keys${prefix && ` that begin with ${showKey(prefix)}`}.</p>`;
 }
 
 function LiveChanges({ prefix }) {

@@ -21,7 +21,7 @@ function ownerOf({ owner, lease }) {
 export const Locks = ({ parameters: { lease }, model: { caller } }) => html`
   ${lease && html`<${Lease} key=${lease} text=${lease} />`}
   <${HeldLocks} caller=${caller} />
-  <${Leases} />`;
+  <${Leases} caller=${caller} />`;
 
 function HeldLocks({ caller }) {
   const [search, setSearch] = useState('');
@@ -89,7 +89,7 @@ function LeaseKeys({ id, keys, more, error }) {
   return html`<span class="key wrap">${keys.map(atob).map(nameOf).join(', ')}${more && ', …'}</span>`;
 }
 
-function Leases() {
+function Leases({ caller }) {
   const [cursors, setCursors] = useState([]);
   const result = usePoll(() => read('v1/leases', { limit: LIMIT, after: cursors.at(-1) }), 2000, [cursors]);
   const keysOf = useLeaseKeys(result.data?.leases);
@@ -100,6 +100,7 @@ function Leases() {
   const finder = html`<form onSubmit=${open}><input name="lease" type="search" aria-label="Lease id" placeholder="Open a lease by id" /></form>`;
   return html`
     <${Card} title="Leases" note=${result.data && count(result.data.total, 'lease')} actions=${finder}>
+      ${!caller.readsAll && html`<p class="muted">These are everybody's leases. To find yours, open one of your keys or locks.</p>`}
       <${Loaded} result=${result}>${({ leases }) => html`
         <${Table} columns=${['Id', 'Keys or lock', '#Time to live', '#Expires in']} empty="There are no ${cursors.length > 0 ? 'further ' : ''}leases."
           rows=${leases.map(({ id, ttl, remaining }) => [

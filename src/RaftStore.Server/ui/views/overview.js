@@ -27,8 +27,8 @@ export function Overview(props) {
 }
 
 export const Load = props => html`
-  <div class="grid three">${Object.keys(PLOTS).map(name => html`<${Plot} name=${name} ...${props} />`)}</div>
-  <div class="grid three"><${LargestPrefixes} ...${props} limit=${9} /><${Traffic} ...${props} /></div>`;
+  <div class="grid three"><${Traffic} gap=${props.model.gap} /><${LargestPrefixes} ...${props} limit=${7} /></div>
+  <div class="grid three">${Object.keys(PLOTS).map(name => html`<${Plot} name=${name} ...${props} />`)}</div>`;
 
 function Leader({ leader, events, term, tolerance }) {
   const election = leader && events.find(event => event.kind === 'leader-elected' && event.term === term);
@@ -76,7 +76,7 @@ function ZoneLoss({ survivesLoss, survivesLossNow, failures }) {
   if (survivesLossNow) return html`<${Badge} tone="good">a quorum remains<//>`;
   if (failures < 0) return html`<${Badge} tone="bad">no quorum now<//>`;
   if (!survivesLoss) return html`<${Badge} tone="bad">writes stop<//>`;
-  return html`<${Badge} tone="warn">${failures === undefined ? 'unknown' : 'writes stop while other voters cannot write'}<//>`;
+  return html`<${Badge} tone="warn">${survivesLossNow === undefined ? 'unknown' : 'writes stop while other voters cannot write'}<//>`;
 }
 
 /** The cells of the columns Zone and Priority. A column appears only if some member has a value. */

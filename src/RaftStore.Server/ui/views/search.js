@@ -70,7 +70,14 @@ async function* searchNames(text, at, caller) {
   yield { ...found, more: false };
 }
 
-/** `onMatch` gets the folder of the matches while no key begins with the text, and otherwise null. */
+/** What "these keys" are during a search: { prefix } for one match, { prefix, isWider } for the folder of several, {} while there is none,
+ * and null if the text is only the beginning of keys. */
+function scopeOf(text, { keys = [], listed, more }) {
+  if (keys.length === 0) return listed === 0 && more ? {} : null;
+  const isExact = keys.length === 1 && listed === 0 && !more;
+  return { prefix: showKey(isExact ? keys[0] : commonFolder(listed > 0 ? [...keys, text] : keys)), isWider: !isExact };
+}
+
 export function Matches({ prefix, at, selected, caller, onMatch }) {
   const [search] = useState(() => searchNames(prefix, at, caller));
   const [found, setFound] = useState({});
@@ -81,7 +88,7 @@ export function Matches({ prefix, at, selected, caller, onMatch }) {
     if (isSearching) search.next().then(({ value }) => setFound(value ?? { more: false }), failure => setFound({ error: failure }));
   }, [isSearching, found]);
   useEffect(() => {
-    if (listed === 0 && keys.length > 0) onMatch(showKey(keys.length === 1 ? keys[0] : commonFolder(keys)));
+    onMatch(scopeOf(prefix, found));
     return () => onMatch(null);
   }, [found]);
   if (error) return html`<${Failure} error=${error} />`;

@@ -18,8 +18,8 @@ const TONES = {
 const Event = ({ kind, text, at }) => html`
   <li><i class=${TONES[kind]} /><span>${text}</span><time title="${duration(Date.now() - at)} ago">${time(at)}</time></li>`;
 
-export const Timeline = ({ result, leader, caller }) => html`
-  <${Card} title="Timeline" note="Since the members that respond have started">
+export const Timeline = ({ result, leader, caller, gap }) => html`
+  <${Card} title="Timeline" note=${gap || 'Since the members have started'}>
     <${NeedsMetrics} caller=${caller}>
       <${Loaded} result=${result}>${events => html`
         <${Terms} events=${events} hasLeader=${leader} />

@@ -54,7 +54,7 @@ async function measureReadable(caller, measure) {
 }
 
 /** The hottest keys and the busiest clients of all members. The members sample their requests only while this is on the screen. */
-export function Traffic() {
+export function Traffic({ gap }) {
   const { data, error } = usePoll(() => get('ui/api/traffic'), 1000);
   const result = { data: data?.durationMs > 0 && data, error };
   const row = (label, { reads, writes }) => {
@@ -68,8 +68,10 @@ export function Traffic() {
   ].sort((a, b) => b.value - a.value);
   const clientRows = ({ clients }) => clients.map(one => row(one.name ? html`${one.name} <span class="muted">${one.address}</span>` : one.address, one));
   const card = (title, rowsOf, empty) => html`
-    <${Card} title=${title} note="Sampled on the members that respond">
-      <${Loaded} result=${result}>${report => html`<${Bars} empty="No ${empty} in the last few seconds." rows=${rowsOf(report)} />`}<//>
+    <${Card} title=${title} note=${gap || 'Sampled on all members'}>
+      <${Loaded} result=${result}>${report => html`
+        <${Bars} empty=${gap ? `${gap}. The others had no ${empty}.` : `No ${empty} in the last few seconds.`} rows=${rowsOf(report)} />`}
+      <//>
     <//>`;
   return [card('Hottest keys', keyRows, 'requests for keys'), card('Busiest clients', clientRows, 'requests')];
 }

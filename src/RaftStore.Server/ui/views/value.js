@@ -7,7 +7,7 @@ import { Empty } from './components.js';
 
 /** A browser takes too long to lay out more than this. */
 const MAX_SHOWN_BYTES = 64 << 10;
-const CONTEXT_CHARACTERS = 200;
+const CONTEXT_CHARACTERS = 80;
 
 /** A comparison takes time in proportion to the square of its differences. With more than this many, the texts count as replaced. */
 const MAX_DIFFERENCES = 1000;

@@ -1,4 +1,5 @@
 using RaftStore.Node.Tests.Harness;
+using RaftStore.Node.Tests.Snapshots;
 using RaftStore.Raft;
 
 namespace RaftStore.Node.Tests.Runtime;
@@ -22,6 +23,7 @@ public sealed class RaftAtWorkTests
         LogEnd diverged = cluster.Await(old.Replica.ReadLogEndAsync(2))!;
         Assert.True(diverged.Entries[^1].Index > diverged.CommitIndex);
         Assert.Equal([old.Id], cluster.Leader.Status.SilentMembers);
+        Assert.Equal(2, old.Status.SilentMembers.Length);
         Assert.Null(old.Status.LastDiscard);
 
         cluster.Heal();
@@ -32,5 +34,29 @@ public sealed class RaftAtWorkTests
             old.Status.LastDiscard
         );
         Assert.Empty(cluster.Leader.Status.SilentMembers);
+    }
+
+    [Fact]
+    public void Follower_CatchesUpByASnapshotOfTheSameTerm_ReportsNoDiscard()
+    {
+        ReplicaCluster cluster = new(3, NodeSnapshotTests.Small, segmentBytes: 64 << 10);
+        TestNode leader = cluster.RunUntilLeader();
+        TestNode behind = cluster.Followers[0];
+        cluster.Run(100);
+        long durable = behind.Status.DurableIndex;
+
+        // The follower stores an entry, but never hears that it is committed.
+        _ = cluster.Write(leader, "a", "1").AsTask();
+        cluster.Filter = (_, to, _, _) => to != behind.Id || behind.Replica.Core.LastEntry.Index == durable;
+        cluster.Run(100);
+        Assert.True(behind.Status.DurableIndex > behind.Status.CommitIndex);
+        cluster.Isolate(behind);
+        cluster.Filter = null;
+        NodeSnapshotTests.FillUpToSnapshot(cluster);
+        cluster.Heal();
+        cluster.RunUntilCaughtUp(behind);
+
+        Assert.Equal(1, behind.Replica.Counters.SnapshotsInstalled);
+        Assert.Null(behind.Status.LastDiscard);
     }
 }

@@ -188,6 +188,23 @@ public sealed class DoctorCommandTests : IDisposable
         );
     }
 
+    [Fact]
+    public async Task Doctor_AVoterThatOnlyTheLeaderReaches_IsNoFindingAboutTheZones()
+    {
+        Zones(name => $"z{name}")(_cluster);
+        _cluster.Stop(3);
+
+        Assert.StartsWith("warning members: n3", Assert.Single(ProblemsIn(await _cluster.RunAsync("doctor", "-o", "json"))));
+    }
+
+    [Fact]
+    public async Task Status_TheStoreIsAtItsQuota_PromisesNoWrite()
+    {
+        _cluster.Every = status => status with { Quota = new(UsedBytes: 9, LimitBytes: 9) };
+
+        Assert.Contains("writes may fail", (await _cluster.RunAsync("status")).Text);
+    }
+
     [Theory]
     [InlineData(true, "kvctl chaos heal")]
     [InlineData(false, "Check the network")]

@@ -257,8 +257,8 @@ public sealed class InspectionApiTests(OneNode node) : IClassFixture<OneNode>
         Assert.Equal(1, traffic.Hidden);
         Assert.Equal([("app/a", 1L, 1L)], traffic.Keys.Select(key => (Text(key.Key), key.Reads, key.Writes)));
         Assert.Equal(
-            [new BusyClient(0, 2, "root", "127.0.0.1"), new BusyClient(1, 0, "app", "127.0.0.1")],
-            traffic.Clients
+            [new BusyClient(0, 2, "root", "127.0.0.1"), new BusyClient(2, 0, "app", "127.0.0.1")],
+            traffic.Clients.OrderBy(client => client.Reads)
         );
         Assert.Equal("app/lock", Assert.Single((await GetAsync<LockList>(client, "/v1/locks")).Locks).Name);
 

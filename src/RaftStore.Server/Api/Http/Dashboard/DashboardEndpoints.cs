@@ -49,7 +49,7 @@ internal sealed class DashboardEndpoints(
         NodeStatus own = await cluster.DescribeNodeAsync(request.Caller);
         Uri ownUrl = new(settings.Advertise);
         IEnumerable<Uri> peers = Peers.Select(member => client.UrlOf(member.ClientAddress)).OfType<Uri>();
-        MemberSurveyor surveyor = new(context, node, client, own, ownUrl, cluster.DescribeClusterAsync);
+        MemberSurveyor surveyor = new(context, node, client, cluster, ownUrl);
         ClusterSurvey survey = await surveyor.TakeAsync(
             peers.Prepend(ownUrl).Distinct(),
             own.ClusterId,

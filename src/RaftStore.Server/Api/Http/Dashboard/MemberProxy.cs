@@ -44,7 +44,7 @@ internal sealed class MemberProxy(LocalNode node, MemberClient members, CommonHe
             return new Problem(ProblemType.MemberNotFound, "No member has this id. GET /v1/cluster lists the members.");
         }
 
-        if (Parameter.CheckQuery(request.Target, []) is { } malformed)
+        if (Parameter.CheckQuery(request.Target, [Parameters.Through]) is { } malformed)
         {
             return malformed;
         }
@@ -66,7 +66,7 @@ internal sealed class MemberProxy(LocalNode node, MemberClient members, CommonHe
             context,
             member,
             HttpMethod.Parse(method),
-            path,
+            path + context.Request.QueryString,
             content
         );
         if (response is null)
