@@ -1,5 +1,5 @@
-// Puts, gets, swaps and watches a key. Run: node keys.mjs
-import { call, request } from "./store.mjs";
+// Puts, gets, swaps and watches a key, or follows a prefix. Run: node keys.mjs [PREFIX]
+import { call, Refused, request } from "./store.mjs";
 
 /** Writes the value only if the key has not changed since the read that returned the ETag. */
 async function swap(key, etag, value) {
@@ -12,24 +12,66 @@ async function swap(key, etag, value) {
   }
 }
 
-/** Yields every change after a revision. If the connection breaks or times out, it continues where it left off. */
+/** The key as text, and the value as a Buffer. */
+const decode = ({ key, value = "" }) => [Buffer.from(key, "base64").toString(), Buffer.from(value, "base64")];
+
+/** Returns a revision, and the keys of a prefix at that revision. */
+async function readAll(prefix) {
+  const keys = new Map();
+  for (const query = new URLSearchParams({ prefix }); ;) {
+    const page = await call("GET", `/v1/kv?${query}`);
+    for (const item of page.items) keys.set(...decode(item));
+    if (!page.more) return [page.revision, keys];
+    query.set("cursor", page.cursor);
+  }
+}
+
+/** Yields the messages of one connection, which begins after a revision. The timeout ends it even if the node is frozen. */
 async function* watch(prefix, after) {
-  for (;;) {
-    const stream = await request("GET", `/v1/watch?prefix=${prefix}&encoding=utf8&from_revision=${after + 1}`, { timeout: 30_000 });
-    let rest = "";
+  const query = new URLSearchParams({ prefix, from_revision: after + 1 });
+  const stream = await request("GET", `/v1/watch?${query}`, { timeout: 30_000 });
+  let rest = "";
+  for await (const text of stream.body.pipeThrough(new TextDecoderStream())) {
+    const lines = (rest + text).split("\n");
+    rest = lines.pop();
+    yield* lines.filter((line) => line.startsWith("data:")).map((line) => JSON.parse(line.slice(5)));
+  }
+}
+
+/**
+ * Yields the keys of a prefix as a Map, now and after each change. It waits through outages.
+ * If the store has compacted changes that were missed, it reads the keys again.
+ */
+async function* follow(prefix) {
+  for (let revision = null, keys; ;) {
     try {
-      for await (const text of stream.body.pipeThrough(new TextDecoderStream())) {
-        const lines = (rest + text).split("\n");
-        rest = lines.pop();
-        for (const line of lines.filter((line) => line.startsWith("data:"))) {
-          const message = JSON.parse(line.slice(5));
-          yield* message.events ?? [];
-          after = Math.max(after, message.revision ?? 0);
-        }
+      if (revision === null) {
+        [revision, keys] = await readAll(prefix);
+        yield keys;
       }
-    } catch {
-      // Connect again.
+      for await (const message of watch(prefix, revision)) {
+        if (message.resume) {
+          revision = null;
+          break;
+        }
+        for (const { type, item } of message.events ?? []) {
+          const [key, value] = decode(item);
+          if (type === "put") keys.set(key, value);
+          else keys.delete(key);
+        }
+        revision = Math.max(revision, message.revision ?? 0);
+        if (message.events) yield keys;
+      }
+    } catch (error) {
+      if (error.code === "compacted") revision = null;
+      else if (error instanceof Refused) throw error;
     }
+  }
+}
+
+if (process.argv.length > 2) {
+  for await (const keys of follow(process.argv[2])) {
+    console.log("keys:", Array.from(keys, ([key, value]) => `${key}=${value}`).sort().join(" "));
   }
 }
 
@@ -43,7 +85,8 @@ for (const color of ["green", "red"]) { // the second swap has an outdated ETag
   console.log(`swap to ${color}:`, (await swap("demo/color", etag, color)) ? "done" : "refused");
 }
 
-for await (const { type, item } of watch("demo/", revision)) {
-  console.log("watch:", type, item.key, item.value ?? "");
-  break; // remove this line to keep watching
+for await (const { events } of watch("demo/", revision)) {
+  if (!events) continue;
+  console.log("watch:", events[0].type, decode(events[0].item).join(" "));
+  break;
 }

@@ -1,10 +1,13 @@
-"""Puts, gets, swaps and watches a key. Run: python3 keys.py"""
+"""Puts, gets, swaps and watches a key, or follows a prefix. Run: python3 keys.py [PREFIX]"""
 
+import base64
 import http.client
 import json
 import os
+import sys
 import time
 import urllib.error
+import urllib.parse
 import urllib.request
 import uuid
 
@@ -54,21 +57,71 @@ def swap(key, etag, value):
         return False
 
 
-def watch(prefix, after):
-    """Yields every change after a revision. If the connection breaks, it continues where it left off."""
+def decode(item):
+    """The key as text, and the value as bytes."""
+    return base64.b64decode(item["key"]).decode(errors="surrogateescape"), base64.b64decode(item.get("value", ""))
+
+
+def read_all(prefix):
+    """Returns a revision, and the keys of a prefix at that revision."""
+    keys, query = {}, {"prefix": prefix}
     while True:
-        with request("GET", f"/v1/watch?prefix={prefix}&encoding=utf8&progress=1s&from_revision={after + 1}") as stream:
-            try:
-                for line in stream:
-                    if line.startswith(b"data:") and line.endswith(b"\n"):
-                        message = json.loads(line[5:])
-                        yield from message.get("events", [])
-                        after = max(after, message.get("revision", 0))
-            except (OSError, http.client.HTTPException):
-                pass
+        with request("GET", "/v1/kv?" + urllib.parse.urlencode(query)) as response:
+            page = json.load(response)
+        keys.update(map(decode, page["items"]))
+        if not page.get("more"):
+            return page["revision"], keys
+        query["cursor"] = page["cursor"]
+
+
+def watch(prefix, after):
+    """Yields the messages of one connection, which begins after a revision."""
+    query = urllib.parse.urlencode({"prefix": prefix, "from_revision": after + 1, "progress": "1s"})
+    with request("GET", f"/v1/watch?{query}") as stream:
+        yield from (json.loads(line[5:]) for line in stream if line.startswith(b"data:") and line.endswith(b"\n"))
+
+
+def follow(prefix):
+    """Yields the keys of a prefix as a dict, now and after each change. It waits through outages.
+
+    If the store has compacted changes that were missed, it reads the keys again.
+    """
+    revision = None
+    while True:
+        try:
+            if revision is None:
+                revision, keys = read_all(prefix)
+                yield keys
+            for message in watch(prefix, revision):
+                if "resume" in message:
+                    revision = None
+                    break
+                for event in message.get("events", []):
+                    key, value = decode(event["item"])
+                    if event["type"] == "put":
+                        keys[key] = value
+                    else:
+                        keys.pop(key, None)
+                revision = max(revision, message.get("revision", 0))
+                if message.get("events"):
+                    yield keys
+        except Refused as error:
+            if error.code != "compacted":
+                raise
+            revision = None
+        except (OSError, http.client.HTTPException):
+            pass
+
+
+def show(keys):
+    return " ".join(f"{key}={value.decode(errors='replace')}" for key, value in sorted(keys.items()))
 
 
 if __name__ == "__main__":
+    if len(sys.argv) > 1:
+        for keys in follow(sys.argv[1]):
+            print("keys:", show(keys), flush=True)
+
     revision = json.load(request("PUT", "/v1/kv/demo/color", "blue"))["revision"]
 
     with request("GET", "/v1/kv/demo/color") as response:
@@ -78,6 +131,6 @@ if __name__ == "__main__":
     for color in ("green", "red"):  # the second swap has an outdated ETag
         print(f"swap to {color}:", "done" if swap("demo/color", etag, color) else "refused")
 
-    for event in watch("demo/", after=revision):
-        print("watch:", event["type"], event["item"]["key"], event["item"].get("value", ""))
-        break  # remove this line to keep watching
+    event = next(event for message in watch("demo/", after=revision) for event in message.get("events", []))
+    key, value = decode(event["item"])
+    print("watch:", event["type"], key, value.decode())

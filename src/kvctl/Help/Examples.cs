@@ -127,8 +127,8 @@ internal static class Examples
         # Run a script on only one machine at a time
         kvctl lock backup -- ./backup.sh
 
-        # Give up if the lock is not free within five seconds
-        kvctl lock backup --wait 5s -- ./backup.sh
+        # Exit with 75 if the lock is not free within five seconds
+        kvctl lock backup --wait 5s --busy-exit-code 75 -- ./backup.sh
 
         # Become the scheduler, and publish this machine's address
         kvctl elect scheduler 10.0.0.5:8080

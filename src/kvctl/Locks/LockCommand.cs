@@ -10,7 +10,7 @@ namespace RaftStore.Kvctl.Locks;
 /// <c>kvctl lock</c> holds a lock, optionally while a command runs. <c>kvctl elect</c> campaigns in an election.
 /// </summary>
 /// <remarks>
-/// Both exit with 1, which is <see cref="ExitCode.NotFound"/>, if they do not get the lock or lose it.
+/// Both exit with 1, which is <see cref="ExitCode.NotFound"/>, if they lose the lock, and by default if it stays busy.
 /// </remarks>
 internal static class LockCommand
 {
@@ -26,6 +26,14 @@ internal static class LockCommand
             Arity = ArgumentArity.ZeroOrMore,
         };
         (DurationOption ttl, DurationOption wait) = CreateOptions();
+        var busy = new NumberOption<int>(
+            "--busy-exit-code",
+            "The exit code if --wait runs out, to tell a busy lock from a failed COMMAND.",
+            ExitCode.NotFound
+        )
+        {
+            Max = byte.MaxValue,
+        };
         var command = new Command(
             "lock",
             "Holds a lock while a command runs. Waits for the lock and holds it until COMMAND ends, or until you press Ctrl-C. "
@@ -39,9 +47,11 @@ internal static class LockCommand
             program,
             ttl,
             wait,
+            busy,
         };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
+            int busyExitCode = busy.GetRequiredValue(session);
             ProcessStartInfo? start = session.Parsed.GetValue(program) is [_, ..] words
                 ? ChildProcess.Describe(words)
                 : null;
@@ -62,7 +72,7 @@ internal static class LockCommand
             );
             if (held is null)
             {
-                return ExitCode.NotFound;
+                return busyExitCode;
             }
 
             if (start is not null)

@@ -66,6 +66,47 @@ public sealed class ExampleTests
         Assert.Equal(0, (await http.JsonAsync("/v1/locks"))!.Value.GetProperty("locks").GetArrayLength());
     }
 
+    [Theory]
+    [Trait("Category", "Extended")]
+    [InlineData("python3")]
+    [InlineData("node")]
+    public async Task Follow_OutageAndCompaction_EndsWithTheStoresKeys(string tool)
+    {
+        Requires.Programs(tool);
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(1);
+        TestNode node = cluster.Nodes[0];
+        await cluster.PutAsync(node, "app/a", "1");
+        using ServerProcess follower = ServerProcess.StartProgram([
+            "env",
+            $"KVCTL_ENDPOINTS={node.ClientAddress}",
+            .. await CommandAsync(tool, "keys", cluster.Directory),
+            "app/",
+        ]);
+        await follower.PrintsAsync("keys: app/a=1");
+
+        // This outage is longer than the retries of one request.
+        node.Kill();
+        await Task.Delay(TimeSpan.FromSeconds(5));
+        node.Start();
+        await cluster.AllReadyAsync();
+        await cluster.PutAsync(node, "app/b", "2");
+        await follower.PrintsAsync("keys: app/a=1 app/b=2");
+
+        follower.Signal(Signals.Stop);
+        node.Kill();
+        node.Start();
+        await cluster.AllReadyAsync();
+        await node.Http.DeleteAsync("app/a");
+        await cluster.PutAsync(node, "app/c", "3");
+        long revision = await LoopbackCluster.StatusNumberAsync(node, "revision");
+        await SendAsync(node.Http, HttpMethod.Post, "/v1/compact", $$"""{"revision":{{revision}}}""");
+        follower.Signal(Signals.Continue);
+        await follower.PrintsAsync("keys: app/b=2 app/c=3");
+
+        await node.Http.DeleteAsync("app/b");
+        await follower.PrintsAsync("keys: app/c=3");
+    }
+
     /// <summary>
     /// The command that runs an example. Go's are built first, because killing <c>go run</c> would leave its child
     /// running.

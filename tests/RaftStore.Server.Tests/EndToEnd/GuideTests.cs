@@ -27,6 +27,31 @@ public sealed partial class GuideTests
         }
     }
 
+    [Theory]
+    [InlineData("report.sh", "kvctl lock report -- bash report.sh 9999-01-01", "writing the report")]
+    [InlineData("task.sh", "kvctl list tasks/ --count | grep -q 1 && bash worker.sh", "working on: b")]
+    public async Task Recipe_MachineDiesDuringTheWork_AnotherDoesItOnce(string job, string run, string work)
+    {
+        string guide = await File.ReadAllTextAsync(Path.Combine(ServerProgram.RepositoryRoot, "docs", "recipes.md"));
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(Launchers.Any, 1);
+        await RunAsync(cluster, Example().Matches(guide).Select(example => example.Groups["script"].Value).Single(script => script.Contains(job)));
+
+        // The job's echo stands for its work. In the first run, it kills the job and the kvctl that holds the lock.
+        string printed = await RunAsync(
+            cluster,
+            $$"""
+            kvctl put tasks/002 b
+            (echo() { printf 'died\n'; kill -9 $PPID $$; }; export -f echo; {{run}})
+            while kvctl locks | grep -q holder; do sleep 0.5; done
+            {{run}}
+            {{run}}
+            """
+        );
+
+        Assert.Contains("died", printed);
+        Assert.Equal(1, Regex.Count(printed, work));
+    }
+
     [GeneratedRegex(
         "```bash\n(?<script>.*?)```\n\n```text\n(?<printed>.*?)```",
         RegexOptions.Singleline | RegexOptions.ExplicitCapture

@@ -217,7 +217,7 @@ public sealed class NodeRuntimeTests
         ThreadedCluster.Machine machine = cluster.Machines[0];
         NodeRuntime other = new(machine.Replica, new LogWriter(OpenLog(), () => 0), Supervisors.Strict());
 
-        other.Dispose();
+        Assert.Null(Record.Exception(other.Dispose));
     }
 
     [Fact]

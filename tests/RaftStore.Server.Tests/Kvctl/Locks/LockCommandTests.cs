@@ -40,8 +40,11 @@ public sealed class LockCommandTests
         Assert.Equal(["POST /v1/locks/my%20job", "POST /v1/leases/5/keepalive", "DELETE /v1/leases/5"], requests);
     }
 
-    [Fact]
-    public async Task Lock_HeldByAnother_ExitsWith1()
+    [Theory]
+    [InlineData(1)]
+    [InlineData(0, "--busy-exit-code", "0")]
+    [InlineData(75, "--busy-exit-code", "75")]
+    public async Task Lock_HeldByAnother_ExitsWithTheBusyCode(int code, params string[] options)
     {
         using var server = new ScriptedServer(request =>
             request.Method == "GET"
@@ -49,9 +52,9 @@ public sealed class LockCommandTests
                 : Reply.Problem(409, "lock-held", outcome: "not-applied")
         );
 
-        Shell.Ran ran = await Shell.RunAsync(server, "lock", "job", "--wait", "0s");
+        Shell.Ran ran = await Shell.RunAsync(server, ["lock", "job", "--wait", "0s", .. options]);
 
-        ran.AssertReports(1, "another client");
+        ran.AssertReports(code, "another client");
     }
 
     // Defects: the waiter gave up at the first refused connection, and a wait that ended in an outage blamed another
@@ -63,7 +66,7 @@ public sealed class LockCommandTests
             request.Method == "GET" ? Reply.Silence : Reply.Json(202, """{"name":"job","token":0,"lease":"5"}""")
         );
         Stopwatch waited = Stopwatch.StartNew();
-        Task<Shell.Ran> running = Shell.RunAsync(server, "lock", "job", "--wait", "5s", "--ttl", "1h");
+        Task<Shell.Ran> running = Shell.RunAsync(server, "lock", "job", "--wait", "5s", "--ttl", "1h", "--busy-exit-code", "0");
         await Eventually.HoldsAsync("it has its claim", () =>
             server.Requests.Any(request => request.Target.Contains("lease"))
         );
