@@ -19,7 +19,7 @@ public enum Standing
 }
 
 /// <summary>
-/// What a node knows about the clusters that its own was recovered or restored from, and the reverse (ADR 55).
+/// What a node knows about the clusters that its own was recovered or restored from, and the reverse (ADR 63).
 /// </summary>
 public sealed record Lineage
 {

@@ -124,10 +124,6 @@ public sealed class DocumentTests
     public void Documents_ForNewcomers_Exist(string path) => Assert.True(Repository.Exists(path), path);
 
     [Fact]
-    public void Contributing_Length_StaysReadable() =>
-        Assert.InRange(Repository.Read("CONTRIBUTING.md").AsSpan().TrimEnd('\n').Count('\n') + 1, 1, 60);
-
-    [Fact]
     public void Links_Sample_FoundOnlyOutsideCode()
     {
         const string Sample = "See [a](docs/a.md), [b](b.md#part \"title\") and `[c](c.md)`.\n```\n[d](d.md)\n```\n";

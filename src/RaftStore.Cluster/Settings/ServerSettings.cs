@@ -366,7 +366,8 @@ internal sealed record ServerSettings(FlagSet Flags)
         Flags.Switch(
             FlagGroup.Tls,
             "insecure",
-            "Allows addresses other than loopback: for --listen without --tls-cert, for --peer-listen without --peer-tls-cert."
+            "Allows addresses other than loopback: for --listen without --tls-cert, for --peer-listen without --peer-tls-cert. "
+                + "Until authentication is on, anybody who reaches the node can then read and write all keys."
         );
 
     public int HeartbeatMs { get; init; } =

@@ -8,7 +8,7 @@ namespace RaftStore.Cluster.Successors;
 
 /// <summary>
 /// Looks for nodes of other clusters while a node runs. Raft cannot notice these, because each of the clusters may have
-/// a quorum of its own (ADR 55). Between a cluster and its successor, <see cref="Succession"/> decides. For unrelated
+/// a quorum of its own (ADR 63). Between a cluster and its successor, <see cref="Succession"/> decides. For unrelated
 /// clusters, <see cref="ForeignNodes"/> does. Any thread may read the properties, and call <see cref="Describe"/>.
 /// </summary>
 internal sealed class ForeignNodeFinder : IDisposable

@@ -5,7 +5,7 @@ namespace RaftStore.Cluster.Successors;
 
 /// <summary>
 /// Keeps a node that has data from running while it must leave the clients to an ancestor or a successor of its cluster
-/// (ADR 55). The node must already respond to probes.
+/// (ADR 63). The node must already respond to probes.
 /// </summary>
 /// <param name="onWaiting">Called whenever the node may not go on.</param>
 internal sealed class StartCheck(PeerProber prober, StoredLineage lineage, Action onWaiting, ILogger log)

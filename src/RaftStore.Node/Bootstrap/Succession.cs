@@ -14,7 +14,7 @@ public enum QuorumState
 }
 
 /// <summary>
-/// Decides whether a cluster or its successor serves, from the responses to probes (ADR 55). It does no I/O and reads
+/// Decides whether a cluster or its successor serves, from the responses to probes (ADR 63). It does no I/O and reads
 /// no clock.
 /// </summary>
 public static class Succession

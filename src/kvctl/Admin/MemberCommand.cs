@@ -127,7 +127,7 @@ internal static class MemberCommand
         var force = new FlagOption("--force", "Change it even if another node responds at --peer.");
         var command = new Command(
             "update",
-            "Changes a member's addresses. Only needed while it is down: a node that restarts with new addresses updates them itself."
+            "Changes a member's addresses. A node that restarts with new addresses reports them itself, unless the leader joined while it was away."
         )
         {
             member,
