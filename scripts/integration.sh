@@ -93,8 +93,8 @@
 #   Stability     floods, CPU limits, distance, slow disks, snapshots and pauses
 #                 may each cost one election in STABILITY_SECONDS=N (600); needs
 #                 the native build and an hour, so it runs only if named
-#   Upgrade       a rolling upgrade to a next version that only this suite
-#                 builds, and the way back
+#   Upgrade       rolling upgrades and the way back: from the last release, and to
+#                 a next version that only this suite builds
 #   Vault         Vault moves its storage from Consul, and fails over
 #   Wine          the .NET runtime for Windows runs kvctl, a cluster and the
 #                 core's tests under Wine; needs root
@@ -133,7 +133,7 @@ Consumers     default  anyone  need_consumers test_suite
 Pods          default  root    need_etcd need_pod_tools test_suite
 Vault         default  anyone  need_vault test_suite
 Issuers       default  anyone  need_etcd need_kubernetes need_vault need_oidc_provider need_chromium test_suite
-Upgrade       default  anyone  need_next_version test_suite
+Upgrade       default  anyone  need_last_release need_next_version test_suite
 Monitoring    default  anyone  need_prometheus test_suite
 Failover      default  anyone  need_etcd test_suite
 Packages      default  anyone  need_nuget_packages need_dnx test_suite
@@ -151,7 +151,7 @@ Zones         named    root    need_wirefilter test_suite'
 # These run beside the other suites of a release check. The simulator takes only the CPU time that is left over, and the others mostly wait.
 readonly BACKGROUND_SUITES='Simulator|Backups|Dashboard|Kubernetes'
 
-readonly KUBERNETES_VERSION=1.34.3 HELM_VERSION=4.2.0
+readonly KUBERNETES_VERSION=1.34.3 HELM_VERSION=4.2.0 LAST_RELEASE_COMMIT=401e0f87e2516a311640c8814ecff261b6af2f76
 tools=$BUILD_DIR/tools results=$BUILD_DIR/integration
 export PATH=$PATH:/usr/sbin
 
@@ -379,6 +379,28 @@ build_next_version() (
   rm -rf "$1"
   Strict=false dotnet_build src/raftstore -c Release -o "$1" >&2
 )
+
+# Builds the server and the packages of the last release into $1. Its sources stay as they are, but it runs on today's runtime.
+build_last_release() (
+  sources=$(mktemp -d)
+  trap 'rm -rf "$sources"' EXIT
+  git archive "$LAST_RELEASE_COMMIT" | tar -x -C "$sources"
+  cp global.json "$sources"
+  cd "$sources"
+  sed -i -E 's/(net8\.0;)?net10\.0/net11.0/g' Directory.Build.props src/*.targets src/*/*.csproj
+  export Strict=false
+  for library in Contracts Client Configuration DataProtection DistributedLock; do
+    quietly dotnet pack "src/RaftStore.$library" -o "$1/nuget"
+  done
+  dotnet_build src/raftstore -c Release -o "$1" >&2
+)
+
+need_last_release() {
+  export LAST_RELEASE=$BUILD_DIR/release-${LAST_RELEASE_COMMIT:0:8}
+  [[ ! -f $LAST_RELEASE/raftstore.dll ]] || return 0
+  say "Building the last release …"
+  build_last_release "$LAST_RELEASE"
+}
 
 need_next_version() {
   say "Building the next version …"

@@ -5,9 +5,10 @@ internal sealed class Workspace : IDisposable
 {
     private readonly DirectoryInfo _root;
 
-    public Workspace()
+    /// <param name="feed">The directory of the packages; null for <see cref="Feed"/>.</param>
+    public Workspace(string? feed = null)
     {
-        string feed = Feed;
+        feed ??= Feed;
         _root = Directory.CreateTempSubdirectory("raftstore-packages-");
         Write(
             "nuget.config",
