@@ -99,8 +99,8 @@ internal readonly record struct MemoryShares(long TotalBytes, long StoreBytes, l
     private long UnusedQuota => Quota - StoreBytes;
 
     /// <summary>
-    /// The flat price of a connection. With two streams and a watch, one with TLS was measured at 103 KiB
-    /// (docs/reference/measurements.md), and pays 106.
+    /// The flat price of a connection. With two streams and a watch, one with TLS takes about 103 KiB
+    /// (bench/results/fleet.md), and pays 106.
     /// </summary>
     public static long ConnectionPrice(bool hasTls) => hasTls ? 80 << 10 : 32 << 10;
 
