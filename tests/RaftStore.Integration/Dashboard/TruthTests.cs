@@ -82,7 +82,11 @@ public sealed class TruthTests
         cluster.Nodes.ToList().ForEach(node => node.Kill());
         await Expect(browser.Page.GetByRole(AriaRole.Alert).First).ToContainTextAsync("This page is out of date since");
         await Programs.RunAsync([.. ServerProgram.Command, "recover", "--data", n1.DataPath]);
-        cluster.Nodes.ToList().ForEach(node => node.Start());
+
+        // If the other two had a quorum before they met their successor, they would go on serving.
+        n1.Start();
+        await cluster.AllReadyAsync();
+        cluster.Nodes.Skip(1).ToList().ForEach(node => node.Start());
         await Expect(browser.Card("Members")).ToContainTextAsync("superseded");
         await Expect(browser.Card("Voters")).ToContainTextAsync("Unknown");
         await Verdicts.AgreeWithAReloadAsync(browser);

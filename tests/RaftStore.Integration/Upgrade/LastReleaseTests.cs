@@ -195,10 +195,9 @@ public sealed class LastReleaseTests : IDisposable
 
     private void AssertHasAllWrites(string listed)
     {
-        Dictionary<string, long> found = listed
-            .Split('\n')
-            .Where(line => line.StartsWith('{'))
-            .Select(line => JsonElement.Parse(line))
+        Dictionary<string, long> found = JsonElement
+            .Parse(listed)
+            .Items("items")
             .ToDictionary(item => item.Text("key")!, item => item.Number("modRevision"));
         Assert.All(_acknowledged, write => Assert.Equal(write.Value, found.GetValueOrDefault(write.Key)));
     }

@@ -45,7 +45,7 @@ export function Editor({ name, nameHint, base, bytes, wasLeased, onDone }) {
       const found = await readKey(key);
       const isMine = found.bytes && unconfirmed.current.some(sent => areEqual(sent, found.bytes));
       setTheirs({ ...found, isMine });
-      if (expiry !== 'ttl' && (found.lease ?? null) !== (replaced.lease ?? null)) setFields({ ...fields, expiry: '' });
+      if (expiry !== 'ttl' && Boolean(found.lease) !== Boolean(replaced.lease)) setFields({ ...fields, expiry: '' });
     }
   };
   const save = event => {
