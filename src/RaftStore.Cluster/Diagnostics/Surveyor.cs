@@ -68,7 +68,11 @@ internal abstract class Surveyor
         return reported > now ? reported - now : TimeSpan.Zero;
     }
 
-    private async Task<ClusterSurvey> TakeOnceAsync(IEnumerable<Uri> endpoints, string? clusterId, bool listsSilentEndpoints)
+    private async Task<ClusterSurvey> TakeOnceAsync(
+        IEnumerable<Uri> endpoints,
+        string? clusterId,
+        bool listsSilentEndpoints
+    )
     {
         StatusResponse[] initial = await Task.WhenAll(endpoints.Select(AskAsync));
         clusterId ??= MostCommonCluster(initial);

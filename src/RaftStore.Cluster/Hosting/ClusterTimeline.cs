@@ -71,7 +71,8 @@ internal sealed class ClusterTimeline
             return;
         }
 
-        IEnumerable<NodeId> wereSilent = before.Role == RaftRole.Leader && before.Term == now.Term ? before.SilentMembers : [];
+        IEnumerable<NodeId> wereSilent =
+            before.Role == RaftRole.Leader && before.Term == now.Term ? before.SilentMembers : [];
         AddEach("member-unreachable", now.Term, Find(now.SilentMembers.Except(wereSilent)));
         AddEach("member-reachable", now.Term, Find(wereSilent.Except(now.SilentMembers)));
 

@@ -49,7 +49,16 @@ internal sealed class ClusterStatusHandler(LoopContext context, PeerRpc rpc, App
     private void Handle(LogEndInput input)
     {
         RaftNode core = context.Core;
-        context.Respond(input.Completion, new(core.Role, core.Term, core.CommitIndex, core.LastEntry, core.LastEntries(input.Count, input.ThroughIndex)));
+        context.Respond(
+            input.Completion,
+            new(
+                core.Role,
+                core.Term,
+                core.CommitIndex,
+                core.LastEntry,
+                core.LastEntries(input.Count, input.ThroughIndex)
+            )
+        );
     }
 
     /// <summary>

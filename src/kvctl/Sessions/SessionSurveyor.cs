@@ -7,11 +7,8 @@ using RaftStore.Kvctl.Terminal;
 namespace RaftStore.Kvctl.Sessions;
 
 /// <summary>Asks a session's endpoints and their members directly.</summary>
-internal sealed class SessionSurveyor(
-    Session session,
-    RaftStoreClient client,
-    CancellationToken cancellationToken
-) : Surveyor
+internal sealed class SessionSurveyor(Session session, RaftStoreClient client, CancellationToken cancellationToken)
+    : Surveyor
 {
     private static readonly TimeSpan MaxFirstTimeout = TimeSpan.FromSeconds(8);
 

@@ -165,7 +165,13 @@ public sealed class RealUseTests
         await browser.FollowAsync("Changes");
 
         await Expect(browser.Card("Changes").Locator(".feed > li"))
-            .ToContainTextAsync(["No common prefix", "prod/sessions/…", "prod/services/…", "prod/config/timeout", "prod/config/limit"]);
+            .ToContainTextAsync([
+                "No common prefix",
+                "prod/sessions/…",
+                "prod/services/…",
+                "prod/config/timeout",
+                "prod/config/limit",
+            ]);
     }
 
     [Fact]

@@ -44,8 +44,20 @@ public sealed class LastReleaseTests : IDisposable
             new Launcher(Old),
             3,
             [
-                .. new[] { "--peer-tls-cert", _peerCertificates.NodeFile, "--peer-tls-key", _peerCertificates.NodeFile },
-                .. new[] { "--peer-tls-ca", _peerCertificates.CaFile, "--data-key-file", await WriteKeyAsync("data.key") },
+                .. new[]
+                {
+                    "--peer-tls-cert",
+                    _peerCertificates.NodeFile,
+                    "--peer-tls-key",
+                    _peerCertificates.NodeFile,
+                },
+                .. new[]
+                {
+                    "--peer-tls-ca",
+                    _peerCertificates.CaFile,
+                    "--data-key-file",
+                    await WriteKeyAsync("data.key"),
+                },
                 .. new[] { "--backup-to", Backups, "--backup-key-file", backupKey, "--snapshot-log-size", "256KiB" },
             ]
         );
@@ -56,7 +68,16 @@ public sealed class LastReleaseTests : IDisposable
         using CancellationTokenSource stop = new();
         Task writing = Task.WhenAll(cluster.Nodes.Select(node => WriteAsync(node, stop.Token)));
         string latest = ServerProgram.DllPath;
-        foreach ((TestNode node, string build) in new[] { (first, latest), (second, latest), (first, Old), (third, latest), (first, latest) })
+        foreach (
+            (TestNode node, string build) in new[]
+            {
+                (first, latest),
+                (second, latest),
+                (first, Old),
+                (third, latest),
+                (first, latest),
+            }
+        )
         {
             await RestartAsLeaderAsync(cluster, node, build);
             await WritesContinueAsync(cluster);
@@ -76,7 +97,15 @@ public sealed class LastReleaseTests : IDisposable
             await node.Http.ExpectOkAsync(HttpMethod.Post, "/v1/leases/7/keepalive", "{}");
         }
 
-        string[] reader = ["--user", "ada", "--cacert", cluster.Certificates!.CaFile, "--endpoints", third.ClientAddress];
+        string[] reader =
+        [
+            "--user",
+            "ada",
+            "--cacert",
+            cluster.Certificates!.CaFile,
+            "--endpoints",
+            third.ClientAddress,
+        ];
         AssertHasAllWrites(await KvctlAsync(["list", "app/", "-o", "json", .. reader]));
         AssertHasAllWrites(await ListBackupAsync(cluster, backupKey));
     }
@@ -89,7 +118,12 @@ public sealed class LastReleaseTests : IDisposable
 
         // Without that symbol, the program uses the cluster in its argument.
         string program = await Programs.RunAsync(
-            "git", "-C", Repository.Root, "show", $"{Path.GetFileName(Release).Split('-')[1]}:tests/RaftStore.Integration/Packages/Consumer/Program.cs");
+            "git",
+            "-C",
+            Repository.Root,
+            "show",
+            $"{Path.GetFileName(Release).Split('-')[1]}:tests/RaftStore.Integration/Packages/Consumer/Program.cs"
+        );
         workspace.Write("Consumer/Program.cs", $"#undef NET10_0_OR_GREATER\n{program}");
         workspace.Write(
             "Consumer/Consumer.csproj",
@@ -99,7 +133,9 @@ public sealed class LastReleaseTests : IDisposable
                 <TargetFramework>net11.0</TargetFramework>
                 <ImplicitUsings>enable</ImplicitUsings>
               </PropertyGroup>
-              <ItemGroup>{string.Concat(packages.Select(name => $"<PackageReference Include='RaftStore.{name}' Version='*-*' />"))}</ItemGroup>
+              <ItemGroup>{string.Concat(
+                packages.Select(name => $"<PackageReference Include='RaftStore.{name}' Version='*-*' />")
+            )}</ItemGroup>
             </Project>
             """
         );
@@ -107,7 +143,10 @@ public sealed class LastReleaseTests : IDisposable
         using LoopbackCluster cluster = await LoopbackCluster.StartSecuredAsync(3);
 
         string endpoints = string.Join(',', cluster.Nodes.Select(node => node.ClientAddress));
-        Assert.Contains("Everything works", await workspace.DotnetAsync("out/Consumer.dll", $"{endpoints};{cluster.RootLogin}"));
+        Assert.Contains(
+            "Everything works",
+            await workspace.DotnetAsync("out/Consumer.dll", $"{endpoints};{cluster.RootLogin}")
+        );
     }
 
     private static Task<string> KvctlAsync(string[] arguments) =>
@@ -117,7 +156,11 @@ public sealed class LastReleaseTests : IDisposable
     private static async Task<string[]> FillAsync(LoopbackCluster cluster)
     {
         NodeClient http = cluster.Nodes[0].Http;
-        await http.ExpectOkAsync(HttpMethod.Put, "/v1/auth/roles/app", """{"permissions":[{"prefix":"app/","access":"read"}]}""");
+        await http.ExpectOkAsync(
+            HttpMethod.Put,
+            "/v1/auth/roles/app",
+            """{"permissions":[{"prefix":"app/","access":"read"}]}"""
+        );
         await http.ExpectOkAsync(HttpMethod.Put, "/v1/auth/users/ada", """{"password":"secret","roles":["app"]}""");
         await http.ExpectOkAsync(HttpMethod.Post, "/v1/auth/tokens", """{"name":"machine","roles":["app"]}""");
         await http.ExpectOkAsync(HttpMethod.Post, "/v1/leases", """{"id":"7","ttl":"1h"}""");
@@ -134,11 +177,13 @@ public sealed class LastReleaseTests : IDisposable
 
     /// <summary>The responses to some reads. A list loses its revision, which is the store's current one.</summary>
     private static Task<string[]> ReadAsync(TestNode node, string[] paths) =>
-        Task.WhenAll(paths.Select(async path =>
-        {
-            JsonElement body = (await node.Http.JsonAsync(path))!.Value;
-            return (path.Contains("revision=") ? body.GetProperty("items") : body).GetRawText();
-        }));
+        Task.WhenAll(
+            paths.Select(async path =>
+            {
+                JsonElement body = (await node.Http.JsonAsync(path))!.Value;
+                return (path.Contains("revision=") ? body.GetProperty("items") : body).GetRawText();
+            })
+        );
 
     private static async Task RestartAsLeaderAsync(LoopbackCluster cluster, TestNode node, string build)
     {
@@ -147,7 +192,9 @@ public sealed class LastReleaseTests : IDisposable
         node.Start();
         await cluster.AllReadyAsync();
         await cluster.HoldsAsync($"{node.Name} leads", async () =>
-            await node.Http.SendJsonAsync(HttpMethod.Post, "/v1/cluster/transfer", $$"""{"to":"{{node.Name}}"}""") is (200, _));
+            await node.Http.SendJsonAsync(HttpMethod.Post, "/v1/cluster/transfer", $$"""{"to":"{{node.Name}}"}""")
+                is (200, _)
+        );
     }
 
     private async Task<string> WriteKeyAsync(string name)
@@ -162,7 +209,9 @@ public sealed class LastReleaseTests : IDisposable
         for (int i = 0; !stop.IsCancellationRequested; i++)
         {
             string key = $"app/{node.Name}/{i}";
-            if (await node.Http.PutAsync(key, RandomNumberGenerator.GetHexString(1000)) is { Outcome: Outcome.Done } put)
+            if (
+                await node.Http.PutAsync(key, RandomNumberGenerator.GetHexString(1000)) is { Outcome: Outcome.Done } put
+            )
             {
                 _acknowledged[key] = put.Revision;
             }
@@ -184,10 +233,21 @@ public sealed class LastReleaseTests : IDisposable
         TestNode node = restored.Nodes[0];
         string[] restore =
         [
-            .. new[] { "backup", "restore", Backups, "--key-file", keyFile, "--revision", $"{_acknowledged.Values.Max()}" },
+            .. new[]
+            {
+                "backup",
+                "restore",
+                Backups,
+                "--key-file",
+                keyFile,
+                "--revision",
+                $"{_acknowledged.Values.Max()}",
+            },
             .. new[] { "--data", node.DataPath, "--name", node.Name, "--peer", node.PeerAddress },
         ];
-        await cluster.HoldsAsync("the last write is archived", async () => await ServerProcess.KvctlAsync(restore) is (0, _));
+        await cluster.HoldsAsync("the last write is archived", async () =>
+            await ServerProcess.KvctlAsync(restore) is (0, _)
+        );
         node.Start();
         await restored.AllReadyAsync();
         return await KvctlAsync(["list", "app/", "-o", "json", "--user", "ada", "--endpoints", node.ClientAddress]);
@@ -204,6 +264,7 @@ public sealed class LastReleaseTests : IDisposable
 
     private sealed class Launcher(string dllPath) : ILauncher
     {
-        public IRunningProgram Start(IReadOnlyList<string> arguments) => ServerProcess.Start(arguments, dllPath: dllPath);
+        public IRunningProgram Start(IReadOnlyList<string> arguments) =>
+            ServerProcess.Start(arguments, dllPath: dllPath);
     }
 }

@@ -34,7 +34,13 @@ public sealed partial class GuideTests
     {
         string guide = await File.ReadAllTextAsync(Path.Combine(ServerProgram.RepositoryRoot, "docs", "recipes.md"));
         using LoopbackCluster cluster = await LoopbackCluster.StartAsync(Launchers.Any, 1);
-        await RunAsync(cluster, Example().Matches(guide).Select(example => example.Groups["script"].Value).Single(script => script.Contains(job)));
+        await RunAsync(
+            cluster,
+            Example()
+                .Matches(guide)
+                .Select(example => example.Groups["script"].Value)
+                .Single(script => script.Contains(job))
+        );
 
         // The job's echo stands for its work. In the first run, it kills the job and the kvctl that holds the lock.
         string printed = await RunAsync(

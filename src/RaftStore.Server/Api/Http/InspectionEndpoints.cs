@@ -206,7 +206,10 @@ internal sealed class InspectionEndpoints(
     /// <summary>Handles <c>GET /v1/log</c>.</summary>
     private async ValueTask<Problem?> LogAsync(HttpContext context, ApiRequest request)
     {
-        if (await node.StartedReplica.ReadLogEndAsync(LogEntries, Parameters.Through.Of(request.Target) ?? 0) is not { } end)
+        if (
+            await node.StartedReplica.ReadLogEndAsync(LogEntries, Parameters.Through.Of(request.Target) ?? 0)
+            is not { } end
+        )
         {
             return OutcomeMapper.OfRead(RefusalReason.Overloaded);
         }

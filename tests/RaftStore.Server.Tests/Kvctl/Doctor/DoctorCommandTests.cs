@@ -194,7 +194,10 @@ public sealed class DoctorCommandTests : IDisposable
         Zones(name => $"z{name}")(_cluster);
         _cluster.Stop(3);
 
-        Assert.StartsWith("warning members: n3", Assert.Single(ProblemsIn(await _cluster.RunAsync("doctor", "-o", "json"))));
+        Assert.StartsWith(
+            "warning members: n3",
+            Assert.Single(ProblemsIn(await _cluster.RunAsync("doctor", "-o", "json")))
+        );
     }
 
     [Fact]

@@ -66,7 +66,17 @@ public sealed class LockCommandTests
             request.Method == "GET" ? Reply.Silence : Reply.Json(202, """{"name":"job","token":0,"lease":"5"}""")
         );
         Stopwatch waited = Stopwatch.StartNew();
-        Task<Shell.Ran> running = Shell.RunAsync(server, "lock", "job", "--wait", "5s", "--ttl", "1h", "--busy-exit-code", "0");
+        Task<Shell.Ran> running = Shell.RunAsync(
+            server,
+            "lock",
+            "job",
+            "--wait",
+            "5s",
+            "--ttl",
+            "1h",
+            "--busy-exit-code",
+            "0"
+        );
         await Eventually.HoldsAsync("it has its claim", () =>
             server.Requests.Any(request => request.Target.Contains("lease"))
         );

@@ -7,8 +7,13 @@ namespace RaftStore.Server.Api.Http.Dashboard;
 
 /// <summary>Asks the members for one request of the dashboard, with that request's credentials.</summary>
 /// <param name="ownUrl">This node is not asked over HTTP, which a caller with only a certificate could not do.</param>
-internal sealed class MemberSurveyor(HttpContext context, LocalNode node, MemberClient client, ClusterEndpoints own, Uri ownUrl)
-    : Surveyor
+internal sealed class MemberSurveyor(
+    HttpContext context,
+    LocalNode node,
+    MemberClient client,
+    ClusterEndpoints own,
+    Uri ownUrl
+) : Surveyor
 {
     protected override async Task<(NodeStatus? Status, QueryFailure? Failure)> GetStatusAsync(Uri endpoint) =>
         endpoint == ownUrl
