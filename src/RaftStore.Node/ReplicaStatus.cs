@@ -78,7 +78,10 @@ public sealed record ReplicaStatus
     /// <summary>On the leader: the voters and learners that have too little memory for the store.</summary>
     public ImmutableArray<SmallMember> SmallMembers { get; init; } = [];
 
-    /// <summary>On the leader: the members that have not responded for the minimum election timeout. After it has lost its quorum: those that it missed then.</summary>
+    /// <summary>
+    /// On the leader: the members that have not responded for the minimum election timeout. After it has lost its
+    /// quorum: those that it missed then.
+    /// </summary>
     public ImmutableArray<NodeId> SilentMembers { get; init; } = [];
 
     /// <inheritdoc cref="RaftNode.LastDiscard"/>

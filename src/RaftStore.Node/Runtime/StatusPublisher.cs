@@ -34,7 +34,8 @@ internal sealed class StatusPublisher
     private long _contactCheckedMs;
     private ImmutableArray<NodeId> _silentMembers = [];
 
-    // The members that were silent for half the timeout. A leader steps down before it could find them silent for all of it.
+    // The members that were silent for half the timeout. A leader steps down before it could find them silent for all
+    // of it.
     private ImmutableArray<NodeId> _lateMembers = [];
 
     public StatusPublisher(LoopContext context, LogState log, SnapshotScheduler snapshots)
@@ -201,7 +202,9 @@ internal sealed class StatusPublisher
         }
     }
 
-    /// <summary>A voter that has never responded is silent since the election. Such a learner may not have started yet.</summary>
+    /// <summary>
+    /// A voter that has never responded is silent since the election. Such a learner may not have started yet.
+    /// </summary>
     private ImmutableArray<NodeId> SilentFor(IReadOnlyList<MemberProgress> members, int durationMs) =>
         [
             .. members

@@ -169,7 +169,9 @@ public sealed partial class RaftNode
         return _state.Staleness.AsOfMs < 0 ? -1 : Math.Max(0, nowMs - _state.Staleness.AsOfMs);
     }
 
-    /// <summary>The last entries up to an index, oldest first. There are fewer if older ones have left the memory.</summary>
+    /// <summary>
+    /// The last entries up to an index, oldest first. There are fewer if older ones have left the memory.
+    /// </summary>
     /// <param name="throughIndex">If it is not in memory, the entries at the end of the log are returned.</param>
     public EntryId[] LastEntries(int count, long throughIndex)
     {

@@ -1,3 +1,5 @@
+using System.Net;
+using System.Net.Sockets;
 using System.Text.Json;
 using RaftStore.TestKit.Processes;
 
@@ -86,7 +88,7 @@ public sealed class ExampleTests
 
         // This outage is longer than the retries of one request.
         node.Kill();
-        await Task.Delay(TimeSpan.FromSeconds(5));
+        await DropConnectionsAsync(node.ClientPort, count: 12);
         node.Start();
         await cluster.AllReadyAsync();
         await cluster.PutAsync(node, "app/b", "2");
@@ -133,6 +135,16 @@ public sealed class ExampleTests
         ]);
         Assert.True(await build.ExitCodeAsync(TimeSpan.FromMinutes(10)) == 0, build.Output);
         return [program];
+    }
+
+    private static async Task DropConnectionsAsync(int port, int count)
+    {
+        using TcpListener listener = new(IPAddress.Loopback, port);
+        listener.Start();
+        for (int i = 0; i < count; i++)
+        {
+            using Socket connection = await listener.AcceptSocketAsync().WaitAsync(TimeSpan.FromMinutes(2));
+        }
     }
 
     private static async Task<JsonElement> SendAsync(NodeClient http, HttpMethod method, string path, string? json)

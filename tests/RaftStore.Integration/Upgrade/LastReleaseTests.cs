@@ -66,7 +66,7 @@ public sealed class LastReleaseTests : IDisposable
         string[] before = await ReadAsync(first, paths);
 
         using CancellationTokenSource stop = new();
-        Task writing = Task.WhenAll(cluster.Nodes.Select(node => WriteAsync(node, stop.Token)));
+        Task writing = Task.WhenAll(cluster.Nodes.Select(node => WriteAsync(cluster, node, stop.Token)));
         string latest = ServerProgram.DllPath;
         foreach (
             (TestNode node, string build) in new[]
@@ -149,6 +149,8 @@ public sealed class LastReleaseTests : IDisposable
         );
     }
 
+    private static string ValueOf(string key) => $"the value of {key}";
+
     private static Task<string> KvctlAsync(string[] arguments) =>
         Programs.RunAsync(["env", "KVCTL_PASSWORD=secret", "KVCTL_TIMEOUT=2m", .. Programs.Kvctl, .. arguments]);
 
@@ -204,19 +206,12 @@ public sealed class LastReleaseTests : IDisposable
         return path;
     }
 
-    private async Task WriteAsync(TestNode node, CancellationToken stop)
+    private async Task WriteAsync(LoopbackCluster cluster, TestNode node, CancellationToken stop)
     {
         for (int i = 0; !stop.IsCancellationRequested; i++)
         {
             string key = $"app/{node.Name}/{i}";
-            if (
-                await node.Http.PutAsync(key, RandomNumberGenerator.GetHexString(1000)) is { Outcome: Outcome.Done } put
-            )
-            {
-                _acknowledged[key] = put.Revision;
-            }
-
-            await Task.Delay(10, CancellationToken.None);
+            _acknowledged[key] = (await cluster.PutAsync(node, key, ValueOf(key))).Revision;
         }
     }
 
@@ -255,11 +250,11 @@ public sealed class LastReleaseTests : IDisposable
 
     private void AssertHasAllWrites(string listed)
     {
-        Dictionary<string, long> found = JsonElement
+        Dictionary<string, string?> found = JsonElement
             .Parse(listed)
             .Items("items")
-            .ToDictionary(item => item.Text("key")!, item => item.Number("modRevision"));
-        Assert.All(_acknowledged, write => Assert.Equal(write.Value, found.GetValueOrDefault(write.Key)));
+            .ToDictionary(item => item.Text("key")!, item => (string?)item.Text("value"));
+        Assert.All(_acknowledged.Keys, key => Assert.Equal(ValueOf(key), found.GetValueOrDefault(key)));
     }
 
     private sealed class Launcher(string dllPath) : ILauncher

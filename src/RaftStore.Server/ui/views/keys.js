@@ -84,7 +84,8 @@ function Level({ prefix, at, selected, changes, caller }) {
           <svg viewBox="0 0 16 16" class=${isPrefix ? 'folder' : ''} aria-hidden="true">
             <path d=${isPrefix ? 'M1.5 3h4.5l1.5 2h7v8h-13z' : 'M3.5 1.5h6l3 3v10h-9zM9.5 1.5v3h3'} />
           </svg>
-          <span class="key">${showKey(key.slice(folder.length) || key)}</span><span class="muted">${isPrefix ? count(keys, 'key') : size(bytes - key.length)}</span>
+          <span class="key">${showKey(key.slice(folder.length) || key)}</span>
+          <span class="muted">${isPrefix ? count(keys, 'key') : size(bytes - key.length)}</span>
         </a>
       </li>`;
   };
