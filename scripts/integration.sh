@@ -125,7 +125,7 @@ Install       default  root    need_release need_debian_image test_suite
 Processes     default  anyone  need_package_tools need_script_copy test_processes
 Native        default  anyone  need_native need_script_copy test_clusters
 Extended      default  anyone  need_native need_extended_tools test_extended
-Dashboard     default  anyone  need_chromium need_firefox test_suite
+Dashboard     default  anyone  need_chromium need_firefox need_strace test_suite
 Helm          default  root    need_etcd need_kubernetes need_helm need_pod_tools test_suite
 Differential  default  anyone  need_etcd test_suite
 Kubernetes    default  anyone  need_etcd need_kubernetes test_suite
@@ -226,6 +226,7 @@ need_s3() { from_conda s3 'minio weed garage rclone' minio-server=2025.01.20.14.
 need_vault() { from_conda vault 'vault consul' vault=2.0.1 consul=1.7.3; }
 need_chromium() { has chromium || require_packages chromium fonts-inter; }
 need_firefox() { has firefox-esr || require_packages firefox-esr; }
+need_strace() { from_debian strace:strace; }
 need_pod_tools() {
   from_debian ip:iproute2 nft:nftables curl:curl openssl:openssl nginx:nginx haproxy:haproxy
   require_packages libnginx-mod-stream

@@ -31,6 +31,9 @@ internal static class Steps
             )
         );
 
+    public static async Task<string> KvctlAsync(TestNode node, params string[] command) =>
+        (await ServerProcess.KvctlAsync([.. command, "--endpoints", node.ClientAddress])).Output;
+
     public static HttpClient ClientOf(TestNode node, string user) =>
         new()
         {

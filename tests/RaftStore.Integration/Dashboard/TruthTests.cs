@@ -2,15 +2,13 @@ using System.Text.RegularExpressions;
 using Microsoft.Playwright;
 using static Microsoft.Playwright.Assertions;
 using static RaftStore.Integration.Dashboard.Steps;
+using static RaftStore.Integration.Dashboard.Verdicts;
 
 namespace RaftStore.Integration.Dashboard;
 
-/// <summary>What the dashboard and kvctl say of a cluster in trouble. <see cref="HealthCheckTests"/> has the other conditions.</summary>
+/// <summary>What the dashboard and kvctl say in trouble. <see cref="HealthCheckTests"/> and <see cref="LifecycleTests"/> have more.</summary>
 public sealed class TruthTests
 {
-    private const string Survives = "Survives 1 more failure.",
-        AtRisk = "One more failure stops writes.";
-
     [Fact]
     public async Task Voters_UnderEachInjectedFault_CountOnlyThoseThatCanWrite()
     {
@@ -89,7 +87,7 @@ public sealed class TruthTests
         cluster.Nodes.Skip(1).ToList().ForEach(node => node.Start());
         await Expect(browser.Card("Members")).ToContainTextAsync("superseded");
         await Expect(browser.Card("Voters")).ToContainTextAsync("Unknown");
-        await Verdicts.AgreeWithAReloadAsync(browser);
+        await AgreeWithAReloadAsync(browser);
         await browser.CheckLooksAsync("superseded");
 
         cluster.Nodes.ToList().ForEach(node => node.Kill());
@@ -97,7 +95,7 @@ public sealed class TruthTests
         n2.Start();
         await Expect(browser.Card("Members")).ToContainTextAsync("forming");
         await Expect(browser.Card("Replication")).Not.ToContainTextAsync("In sync");
-        await Verdicts.AgreeWithAReloadAsync(browser);
+        await AgreeWithAReloadAsync(browser);
     }
 
     [Fact]
@@ -149,21 +147,4 @@ public sealed class TruthTests
         await Expect(browser.Card("Logs")).Not.ToContainTextAsync("secret");
         Assert.Matches($"(?s){next.Name} was elected.*{old.Name} discarded", await KvctlAsync(old, "events"));
     }
-
-    private static async Task ExpectAsync(LoopbackCluster cluster, Browser browser, string verdict)
-    {
-        await Expect(browser.Card("Voters")).ToContainTextAsync(verdict);
-        await Verdicts.AgreeWithAReloadAsync(browser);
-        foreach (string command in new[] { "status", "doctor" })
-        {
-            await cluster.HoldsAsync($"kvctl {command} says: {verdict}", async () =>
-                (await KvctlAsync(cluster.Nodes[0], command)).Contains(verdict)
-            );
-        }
-
-        await Verdicts.TestClaimAsync(cluster, browser);
-    }
-
-    private static async Task<string> KvctlAsync(TestNode node, params string[] command) =>
-        (await ServerProcess.KvctlAsync([.. command, "--endpoints", node.ClientAddress])).Output;
 }

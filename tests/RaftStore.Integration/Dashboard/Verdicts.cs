@@ -1,14 +1,33 @@
 using Microsoft.Playwright;
+using static Microsoft.Playwright.Assertions;
 
 namespace RaftStore.Integration.Dashboard;
 
 /// <summary>Checks what the page Cluster claims: against a reloaded page, and against a real failure.</summary>
 internal static class Verdicts
 {
+    public const string Survives = "Survives 1 more failure.",
+        AtRisk = "One more failure stops writes.";
+
     private const string Read = """
         () => [...document.querySelectorAll('[aria-label=Voters], [aria-label=Leader] strong, [aria-label=Members] .badge, .top .badge')]
           .map(part => part.textContent).concat([...document.querySelectorAll('[data-check]')].map(alarm => alarm.dataset.check)).join('|')
         """;
+
+    /// <summary>The page, a reloaded one, and kvctl at the first node must all give this verdict, and it must be true.</summary>
+    public static async Task ExpectAsync(LoopbackCluster cluster, Browser browser, string verdict)
+    {
+        await Expect(browser.Card("Voters")).ToContainTextAsync(verdict);
+        await AgreeWithAReloadAsync(browser);
+        foreach (string command in new[] { "status", "doctor" })
+        {
+            await cluster.HoldsAsync($"kvctl {command} says: {verdict}", async () =>
+                (await Steps.KvctlAsync(cluster.Nodes[0], command)).Contains(verdict)
+            );
+        }
+
+        await TestClaimAsync(cluster, browser);
+    }
 
     /// <summary>The open page must show the same as a new one within five seconds of its load.</summary>
     /// <remarks>The cluster may change between the two, so a mismatch is tried again. A stuck page never agrees.</remarks>
