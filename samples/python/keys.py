@@ -10,31 +10,37 @@ import urllib.error
 import urllib.parse
 import urllib.request
 import uuid
+from collections.abc import Iterator
+from typing import Any
 
 NODES = os.environ.get("KVCTL_ENDPOINTS", "http://127.0.0.1:7401,http://127.0.0.1:7402,http://127.0.0.1:7403").split(",")
 TOKEN = os.environ.get("KVCTL_TOKEN")
 OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
+Json = dict[str, Any]
+Keys = dict[str, bytes]
+
 
 class Refused(Exception):
     """The store refused the request. `code` names the error, such as "condition-failed"."""
 
-    def __init__(self, problem):
+    def __init__(self, problem: Json) -> None:
         super().__init__(problem.get("detail", problem["title"]))
         self.code = problem["type"].removeprefix("urn:raftstore:error:")
 
 
-def request(method, path, body=None, headers=None):
+def request(method: str, path: str, body: str | None = None, headers: dict[str, str] | None = None) -> http.client.HTTPResponse:
     """Sends a request, and retries on other nodes. The idempotency key makes a retried write take effect once."""
     headers = {"Content-Type": "application/json", **(headers or {})}
     if TOKEN:
         headers["Authorization"] = f"Bearer {TOKEN}"
     if method != "GET" and not path.endswith("/keepalive"):
         headers["Idempotency-Key"] = uuid.uuid4().hex
+    failure: Exception
     for _ in range(10):
         node = NODES[0]
         try:
-            return OPENER.open(urllib.request.Request(node + path, body and body.encode(), headers, method=method), timeout=3)
+            return OPENER.open(urllib.request.Request(node + path, body.encode() if body else None, headers, method=method), timeout=3)
         except urllib.error.HTTPError as error:
             failure = Refused(json.load(error))
             if error.code not in (429, 500, 503, 504):
@@ -46,7 +52,7 @@ def request(method, path, body=None, headers=None):
     raise ConnectionError(f"{method} {path} failed, and a write may have been applied: {failure}")
 
 
-def swap(key, etag, value):
+def swap(key: str, etag: str, value: str) -> bool:
     """Writes the value only if the key has not changed since the read that returned the ETag."""
     try:
         request("PUT", f"/v1/kv/{key}", value, {"If-Match": etag}).close()
@@ -57,14 +63,15 @@ def swap(key, etag, value):
         return False
 
 
-def decode(item):
+def decode(item: Json) -> tuple[str, bytes]:
     """The key as text, and the value as bytes."""
     return base64.b64decode(item["key"]).decode(errors="surrogateescape"), base64.b64decode(item.get("value", ""))
 
 
-def read_all(prefix):
+def read_all(prefix: str) -> tuple[int, Keys]:
     """Returns a revision, and the keys of a prefix at that revision."""
-    keys, query = {}, {"prefix": prefix}
+    keys: Keys = {}
+    query = {"prefix": prefix}
     while True:
         with request("GET", "/v1/kv?" + urllib.parse.urlencode(query)) as response:
             page = json.load(response)
@@ -74,14 +81,14 @@ def read_all(prefix):
         query["cursor"] = page["cursor"]
 
 
-def watch(prefix, after):
+def watch(prefix: str, after: int) -> Iterator[Json]:
     """Yields the messages of one connection, which begins after a revision."""
     query = urllib.parse.urlencode({"prefix": prefix, "from_revision": after + 1, "progress": "1s"})
     with request("GET", f"/v1/watch?{query}") as stream:
         yield from (json.loads(line[5:]) for line in stream if line.startswith(b"data:") and line.endswith(b"\n"))
 
 
-def follow(prefix):
+def follow(prefix: str) -> Iterator[Keys]:
     """Yields the keys of a prefix as a dict, now and after each change. It waits through outages.
 
     If the store has compacted changes that were missed, it reads the keys again.
@@ -113,7 +120,7 @@ def follow(prefix):
             pass
 
 
-def show(keys):
+def show(keys: Keys) -> str:
     return " ".join(f"{key}={value.decode(errors='replace')}" for key, value in sorted(keys.items()))
 
 
