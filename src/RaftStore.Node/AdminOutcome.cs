@@ -12,7 +12,7 @@ public enum AdminResult
     Unchanged = 1,
 
     /// <summary>
-    /// No leader was found in time, or an earlier change did not finish in time. Nothing was changed.
+    /// No leader was found, an earlier change did not finish, or too few voters write. Nothing was changed.
     /// </summary>
     TimedOut = 2,
 

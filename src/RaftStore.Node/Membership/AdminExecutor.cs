@@ -135,6 +135,11 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc) : LoopComp
 
         switch (task.Action)
         {
+            case MembershipAction { Change: MemberRemoval { Force: false } removal }:
+                // A voter that has only just frozen, or whose disk hangs, still looks well. A new entry shows it.
+                task.ProbeIndex = task.ProbeIndex > 0 ? task.ProbeIndex : context.Core.AppendNoOp();
+                HandleStart(task, context.Core.ChangeMembership(removal with { ProbeIndex = task.ProbeIndex }));
+                break;
             case MembershipAction change:
                 HandleStart(task, context.Core.ChangeMembership(change.Change));
                 break;
@@ -293,6 +298,9 @@ internal sealed class AdminTask(AdminAction action, bool isRepeated, long deadli
 
     /// <summary>The index of the change's entry.</summary>
     public long Index { get; set; }
+
+    /// <inheritdoc cref="MemberRemoval.ProbeIndex"/>
+    public long ProbeIndex { get; set; }
 }
 
 internal enum AdminStage

@@ -188,6 +188,10 @@ public sealed partial class RaftNode
     /// </returns>
     public MembershipResult ChangeMembership(MembershipChange change) => _role.ChangeMembership(change);
 
+    /// <summary>Appends an entry without an effect, to see which members store it.</summary>
+    /// <returns>Its index; 0 if this node does not lead, or is transferring leadership.</returns>
+    public long AppendNoOp() => _role.AppendNoOp();
+
     /// <summary>
     /// Transfers leadership to another voter (thesis §3.10). Proposals are refused during the transfer. If no other
     /// node becomes leader within the minimum election timeout plus two round trips, the transfer is aborted and this

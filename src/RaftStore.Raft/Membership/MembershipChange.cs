@@ -54,7 +54,11 @@ public sealed record LearnerPromotion(NodeId Id, bool Force = false) : Membershi
 /// <param name="Force">
 /// Removes the member even if too few of the remaining voters are responding to form a quorum.
 /// </param>
-public sealed record MemberRemoval(NodeId Id, bool Force) : MembershipChange;
+public sealed record MemberRemoval(NodeId Id, bool Force) : MembershipChange
+{
+    /// <summary>The removal is pending until a majority of the remaining voters has stored this entry.</summary>
+    public long ProbeIndex { get; init; }
+}
 
 /// <summary>Changes a member's name, addresses or placement; a null argument leaves that field unchanged.</summary>
 /// <param name="Instance">

@@ -113,10 +113,18 @@ internal sealed class Leader : Role
             _clusterTimeAtElectionMs + (Math.Max(State.NowMs, State.ProposalTimeMs) - _electedMs)
         );
 
-    public override void Enter()
+    public override void Enter() => AppendNoOp();
+
+    public override long AppendNoOp()
     {
-        ReadOnlyMemory<byte> empty = ReadOnlyMemory<byte>.Empty;
-        State.Append(EntryBatch.Seal(new EntryId(_noOpIndex, State.Term), ClusterTimeMs, EntryKind.NoOp, [empty]));
+        if (!_transfer.Target.IsNone)
+        {
+            return 0;
+        }
+
+        EntryId id = new(State.Log.Last.Index + 1, State.Term);
+        State.Append(EntryBatch.Seal(id, ClusterTimeMs, EntryKind.NoOp, [ReadOnlyMemory<byte>.Empty]));
+        return id.Index;
     }
 
     public override void Leave()

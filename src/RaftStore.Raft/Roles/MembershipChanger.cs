@@ -356,8 +356,13 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
         // A removal requires the Force flag if too few of the remaining voters could store a put. Force is also
         // required if only one voter would remain, because that voter's failure would stop the cluster.
         bool isRisky = voters.Length == 1 || voters.Count(CanStorePuts) < Majority.Of(voters.Length);
-        return isRisky && !remove.Force
-            ? (MembershipStatus.WouldLoseQuorum, null, remove.Id)
+        if (isRisky && !remove.Force)
+        {
+            return (MembershipStatus.WouldLoseQuorum, null, remove.Id);
+        }
+
+        return voters.Count(voter => StoredIndexOf(voter) >= remove.ProbeIndex) < Majority.Of(voters.Length)
+            ? (MembershipStatus.ChangePending, null, remove.Id)
             : (MembershipStatus.Appended, Current.Enter(voters), remove.Id);
     }
 
@@ -425,6 +430,8 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
     // True if a majority of the given voters can store an entry. Without that, a membership change might commit and
     // then leave the cluster stuck.
     private bool CanCommit(NodeId[] voters) => voters.Count(CanAppend) >= Majority.Of(voters.Length);
+
+    private long StoredIndexOf(NodeId voter) => replicator.Find(voter)?.MatchIndex ?? state.Durability.DurableIndex;
 
     private bool CanStorePuts(NodeId voter) =>
         CanAppend(voter) && (replicator.Find(voter)?.Capacity ?? state.Capacity).InLog;

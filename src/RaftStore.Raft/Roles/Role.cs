@@ -96,6 +96,8 @@ internal abstract class Role(CoreState state)
     public virtual MembershipResult ChangeMembership(MembershipChange change) =>
         new(MembershipStatus.NotLeader, NodeId.None, Index: 0, Term: 0);
 
+    public virtual long AppendNoOp() => 0;
+
     public virtual TransferStatus TransferLeadership(NodeId target) => TransferStatus.NotLeader;
 
     /// <summary>

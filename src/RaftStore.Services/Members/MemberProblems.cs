@@ -19,7 +19,7 @@ internal static class MemberProblems
             AdminResult.Done or AdminResult.Unchanged => null,
             AdminResult.TimedOut => new Problem(
                 ProblemType.NotProposed,
-                "No leader was found in time, or an earlier change did not finish in time. Try again."
+                "No leader was found, an earlier change did not finish, or too few voters write. Try again."
             ),
             AdminResult.NoLeader => OutcomeMapper.BeforeWrite(RefusalReason.NoLeader),
             AdminResult.Unknown => new Problem(

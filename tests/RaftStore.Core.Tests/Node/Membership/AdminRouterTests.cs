@@ -122,6 +122,25 @@ public sealed class AdminRouterTests
     }
 
     [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Removal_AnotherVoterHasJustFrozenOrItsDiskHangs_IsRefused(bool isDisk)
+    {
+        ReplicaCluster cluster = new(3);
+        TestNode leader = cluster.RunUntilLeader();
+        cluster.Commit(leader, "a", "1");
+        cluster.Run(200);
+        cluster.Followers[0].IsPaused = !isDisk;
+        cluster.Followers[0].IsDiskStalled = isDisk;
+
+        MemberRemoval removal = new(cluster.Followers[1].Id, Force: false);
+        AdminOutcome outcome = cluster.Await(leader.Replica.ChangeMembershipAsync(removal, cluster.NowMs + TimeoutMs));
+
+        Assert.Equal(AdminResult.WouldLoseQuorum, outcome.Result);
+        cluster.Commit(leader, "b", "2");
+    }
+
+    [Theory]
     [MemberData(nameof(Kinds))]
     public void Change_LeaderDiesAfterDoingIt_IsFoundDone(string kind)
     {
