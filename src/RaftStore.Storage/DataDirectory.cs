@@ -63,6 +63,9 @@ public sealed class DataDirectory : IDisposable
     /// <summary>The name of the file that <see cref="MarkAsOlderCopy"/> creates.</summary>
     public const string OlderCopyName = "older-copy";
 
+    /// <summary>The name of the file that <see cref="MarkAsRemoved"/> creates.</summary>
+    public const string RemovedName = "removed";
+
     /// <summary>The name of the file that every node's directory has, once the node belongs to a cluster.</summary>
     public const string IdentityName = IdentityFile.Name;
 
@@ -269,6 +272,26 @@ public sealed class DataDirectory : IDisposable
     /// </summary>
     public string ArchivePath(ClusterId replacement) => DirectoryReplacement.ArchivePath(Path, replacement);
 
+    /// <summary>Reads a directory's identity without taking its lock; null if it has none.</summary>
+    /// <exception cref="DataDirectoryException">The file is damaged.</exception>
+    public static NodeIdentity? ReadIdentityFile(IFileSystem files, string path)
+    {
+        string identityPath = DurableFiles.Combine(path, IdentityFile.Name);
+        if (!files.FileExists(identityPath))
+        {
+            return null;
+        }
+
+        return IdentityFile.Decode(
+            identityPath,
+            DurableFiles.ReadAll(files, identityPath, IdentityFile.MaxLengthBytes)
+        );
+    }
+
+    /// <summary>Tells tools why the node has stopped. The marker lasts until the directory is opened again.</summary>
+    /// <exception cref="StorageIoException">The marker may not have reached the disk.</exception>
+    public void MarkAsRemoved() => DurableFiles.CreateEmpty(_files, Path, DurableFiles.Combine(Path, RemovedName));
+
     /// <summary>Records durably that this directory does not have the member's latest state.</summary>
     /// <exception cref="StorageIoException">The marker may not have reached the disk.</exception>
     public void MarkAsOlderCopy()
@@ -465,6 +488,11 @@ public sealed class DataDirectory : IDisposable
             // Read the identity again under the lock, because another process may have changed it. Sync the directory
             // first, because the previous process may have died before syncing the directory.
             files.SyncDirectory(path);
+            if (files.FileExists(DurableFiles.Combine(path, RemovedName)))
+            {
+                files.Delete(DurableFiles.Combine(path, RemovedName));
+            }
+
             if (DirectoryReplacement.IsPending(files, path))
             {
                 DirectoryReplacement.Finish(files, path, [WalName, SnapshotsName]);
@@ -562,20 +590,6 @@ public sealed class DataDirectory : IDisposable
         WalDirectory.Begin(_files, WalPath, cluster);
     }
 
-    private static NodeIdentity? ReadIdentityFile(IFileSystem files, string path)
-    {
-        string identityPath = DurableFiles.Combine(path, IdentityFile.Name);
-        if (!files.FileExists(identityPath))
-        {
-            return null;
-        }
-
-        return IdentityFile.Decode(
-            identityPath,
-            DurableFiles.ReadAll(files, identityPath, IdentityFile.MaxLengthBytes)
-        );
-    }
-
     private static NodeIdentity? ReadIdentity(IFileSystem files, string path, bool requiresLog)
     {
         NodeIdentity? identity = ReadIdentityFile(files, path);
@@ -598,6 +612,7 @@ public sealed class DataDirectory : IDisposable
             .FirstOrDefault(name =>
                 name
                     is not LockName
+                        and not RemovedName
                         and not InstanceName
                         and not (InstanceName + DurableFiles.TemporarySuffix)
                         and not (IdentityFile.Name + DurableFiles.TemporarySuffix)

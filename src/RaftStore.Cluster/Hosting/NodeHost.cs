@@ -382,6 +382,11 @@ internal sealed class NodeHost
             {
                 directory.Erase(keepsCopy: !_removals.DeletesData);
             }
+
+            if (_removals.StaysOut)
+            {
+                directory.MarkAsRemoved();
+            }
         }
         catch (StorageIoException failure)
         {

@@ -27,6 +27,9 @@ internal sealed class RemovalHandler(NodeHost host, ServerSettings settings, ILo
     /// <summary>True if the node deletes its data, or was removed and joins again.</summary>
     public bool ErasesDirectory => IsRemoved && (WantsToRestart || DeletesData);
 
+    /// <summary>True if the node was removed on purpose.</summary>
+    public bool StaysOut { get; private set; }
+
     private bool IsRemoved => Volatile.Read(ref _isRemoved) != 0;
 
     private LocalNode Node => host.Node;
@@ -111,6 +114,7 @@ internal sealed class RemovalHandler(NodeHost host, ServerSettings settings, ILo
             // must have removed it.
             bool isStopping = Node.Stopping.IsCancellationRequested;
             DeletesData = Node.Replica?.Status.IsRemoved == true || (isStopping && settings.LeavesOnStop);
+            StaysOut = DeletesData;
             WantsToRestart = !DeletesData && !isStopping;
             NodeLog.ReadReplicaRemoved(
                 log,
@@ -120,6 +124,7 @@ internal sealed class RemovalHandler(NodeHost host, ServerSettings settings, ILo
         }
         else if (!removal.IsEviction)
         {
+            StaysOut = true;
             NodeLog.RemovedFromCluster(log, removal.Source);
         }
         else if (settings.ReplacesVoters)

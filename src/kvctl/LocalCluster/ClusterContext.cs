@@ -115,13 +115,7 @@ internal sealed class ClusterContext
             );
         }
 
-        // Detect nodes that were removed with 'kvctl member remove'. On this machine, only a line in the node's log
-        // shows that the node was removed.
-        foreach (
-            int node in Cluster.Nodes.Where(node =>
-                Cluster.Find(node) is null && Cluster.Tail(node, lines: 5).Contains("was removed from its cluster")
-            )
-        )
+        foreach (int node in Cluster.Nodes.Where(node => Cluster.Find(node) is null && Cluster.HasLeft(node)))
         {
             Cluster.Mark(node, "removed");
             PrintError($"n{node} was removed from the cluster, so it stays out.");

@@ -62,9 +62,7 @@ internal sealed partial class ClusterDirectory(string root)
     /// True if the first start failed and left only unused files: no node is running, and no node has data.
     /// </summary>
     public bool IsLeftover =>
-        !IsBootstrapped
-        && Nodes.All(node => Find(node) is null)
-        && !Enumerable.Range(1, Size).Select(ReadIdentity).Any(FormedState().IsMatch);
+        !IsBootstrapped && Nodes.All(node => Find(node) is null) && Enumerable.Range(1, Size).All(HasNoData);
 
     private string ZonesFile => Path.Combine(root, "run", "zones");
 
@@ -86,6 +84,9 @@ internal sealed partial class ClusterDirectory(string root)
     public string PeerAddress(int node) => $"127.0.0.1:{PeerPort(node)}";
 
     public bool IsReadReplica(int node) => File.Exists(RunFile(node, "replica"));
+
+    /// <summary>True if the node has stopped because it was removed, as by <c>kvctl member remove</c>.</summary>
+    public bool HasLeft(int node) => File.Exists(Path.Combine(Data(node), DataDirectory.RemovedName));
 
     /// <summary>True while a process holds the lock of the node's data directory.</summary>
     public bool IsLocked(int node)
@@ -110,7 +111,7 @@ internal sealed partial class ClusterDirectory(string root)
     public ChaosNode Target(int node) =>
         new(
             $"n{node}",
-            MemberId().Match(ReadIdentity(node)).Value,
+            $"{ReadIdentity(node)?.Node.Value}",
             Find(node) is { IsPaused: false } ? new Uri(ClientUrl(node)) : null
         );
 
@@ -202,7 +203,9 @@ internal sealed partial class ClusterDirectory(string root)
         return NodeProcess.TryStart(command, Log(node), RunFile(node, "pid"));
     }
 
-    public FileStream OpenLog(int node) => OpenShared(Log(node));
+    /// <summary>The node may have its log open for writing. Windows refuses an ordinary open then.</summary>
+    public FileStream OpenLog(int node) =>
+        new(Log(node), FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
 
     /// <summary>Returns the last lines of a node's log; empty if it has none.</summary>
     public string Tail(int node, int lines)
@@ -247,20 +250,22 @@ internal sealed partial class ClusterDirectory(string root)
         }
     }
 
-    /// <summary>Opens a file that a node may have open for writing. Windows refuses an ordinary open then.</summary>
-    private static FileStream OpenShared(string path) =>
-        new(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
+    /// <summary>A directory whose identity is damaged may have data.</summary>
+    private bool HasNoData(int node) =>
+        !File.Exists(Path.Combine(Data(node), DataDirectory.IdentityName))
+        || ReadIdentity(node)?.State == BootstrapPhase.Forming;
 
-    private string ReadIdentity(int node)
+    private NodeIdentity? ReadIdentity(int node)
     {
-        string path = Path.Combine(Data(node), "identity.json");
-        if (!File.Exists(path))
+        try
         {
-            return "";
+            return DataDirectory.ReadIdentityFile(FileSystems.Default, Data(node));
         }
-
-        using StreamReader identity = new(OpenShared(path));
-        return identity.ReadToEnd();
+        catch (Exception failure) when (failure is DataDirectoryException or StorageIoException)
+        {
+            // The node itself reports that when it starts.
+            return null;
+        }
     }
 
     /// <summary>The flags for a node's zone and leader priority. The nodes get the zones in turn.</summary>
@@ -290,12 +295,4 @@ internal sealed partial class ClusterDirectory(string root)
 
     [GeneratedRegex(@"^[A-Za-z0-9][A-Za-z0-9._-]{0,62}(=-?[0-9]{1,6})?\z")]
     private static partial Regex ZoneEntry();
-
-    /// <summary>Matches the identity file of a node that has become part of a cluster.</summary>
-    [GeneratedRegex("\"state\": *\"formed\"")]
-    private static partial Regex FormedState();
-
-    /// <summary>Finds the member id in a node's identity file.</summary>
-    [GeneratedRegex("(?<=\"node\": *)[1-9][0-9]*")]
-    private static partial Regex MemberId();
 }

@@ -119,6 +119,7 @@ public sealed class MachineReplacementTests : IDisposable
         slow.Start();
         Assert.Equal(0, await slow.Server.ExitCodeAsync());
         Assert.Contains("was removed from its cluster", slow.Output);
+        Assert.True(File.Exists(Path.Combine(slow.DataPath, "removed")));
     }
 
     [Theory]

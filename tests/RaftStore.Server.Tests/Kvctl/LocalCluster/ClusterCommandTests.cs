@@ -1,5 +1,9 @@
 using RaftStore.Kvctl.LocalCluster;
 using RaftStore.Kvctl.Tests.Fakes;
+using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Storage;
+using RaftStore.Storage.Files;
 
 namespace RaftStore.Kvctl.Tests.LocalCluster;
 
@@ -43,11 +47,11 @@ public sealed class ClusterCommandTests : IDisposable
     [Fact]
     public async Task Kill_IdOfAReplacedNode_NamesThatNode()
     {
-        Directory.CreateDirectory(_cluster.Data(2));
-        await File.WriteAllTextAsync(
-            Path.Combine(_cluster.Data(2), "identity.json"),
-            """{ "node": 14, "name": "n2" }"""
-        );
+        using (DataDirectory directory = DataDirectory.Open(FileSystems.Default, _cluster.Data(2)))
+        {
+            Member member = new(new NodeId(14), "n2", "127.0.0.1:1102", "");
+            directory.WriteIdentity(new(new ClusterId(1), member.Id, "n2", BootstrapPhase.Formed, new([member])));
+        }
 
         Assert.Equal("n2 is not running.\n", (await RunAsync("kill 14")).Error);
     }
@@ -106,12 +110,18 @@ public sealed class ClusterCommandTests : IDisposable
     }
 
     [Fact]
-    public async Task Start_NodeLoggedItsRemoval_IsRefused()
+    public async Task Start_NodeHasMarkedItsRemoval_IsRefused()
     {
-        await File.WriteAllTextAsync(_cluster.Log(3), "This node was removed from its cluster (the leader said so).\n");
+        using (DataDirectory directory = DataDirectory.Open(FileSystems.Default, _cluster.Data(3)))
+        {
+            directory.MarkAsRemoved();
+        }
+
         Shell.Ran ran = await RunAsync("start 3");
 
         ran.AssertReports(2, "kvctl cluster add' adds another node");
+        DataDirectory.Open(FileSystems.Default, _cluster.Data(3)).Dispose();
+        Assert.False(_cluster.HasLeft(3));
     }
 
     [Fact]
