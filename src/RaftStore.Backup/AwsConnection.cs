@@ -1,9 +1,9 @@
-using System.Security.Authentication;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Amazon;
 using Amazon.Runtime;
 using Amazon.RuntimeDependencies;
+using RaftStore.Contracts.Tls;
 
 namespace RaftStore.Backup;
 
@@ -112,8 +112,6 @@ internal sealed class AwsConnection(Func<string, string?> environment, Cancellat
             MissingRuntimeDependencyException =>
                 "an AWS profile cannot assume a role or use SSO here. Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_ROLE_ARN and "
                     + "AWS_WEB_IDENTITY_TOKEN_FILE",
-            AmazonClientException when failure.Message.Contains("credentials", StringComparison.OrdinalIgnoreCase) =>
-                "no credentials were found. Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_ROLE_ARN and AWS_WEB_IDENTITY_TOKEN_FILE",
             HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } => ExplainTls(
                 failure.GetBaseException()
             ),
@@ -122,35 +120,17 @@ internal sealed class AwsConnection(Func<string, string?> environment, Cancellat
             _ => failure.Message,
         };
 
-    // .NET names the faults of a certificate only in the message.
-    private string ExplainTls(Exception cause)
-    {
-        bool Mentions(string fault) => cause is AuthenticationException && cause.Message.Contains(fault);
-
-        if (Mentions("UntrustedRoot") || Mentions("PartialChain"))
+    private string ExplainTls(Exception cause) =>
+        cause switch
         {
-            string bundle = Variable("AWS_CA_BUNDLE") is { } path
-                ? $"Add that CA to {path} (AWS_CA_BUNDLE)"
-                : "Set AWS_CA_BUNDLE to a PEM file with that CA";
-            return $"the server's certificate is from an unknown CA. {bundle}";
-        }
-
-        if (Mentions("NotTimeValid"))
-        {
-            return "the server's certificate has expired, or is not valid yet. "
-                + "Renew it, or correct this machine's clock";
-        }
-
-        if (Mentions("NameMismatch"))
-        {
-            return "the server's certificate is for another host name. Use one of its names in the endpoint's URL";
-        }
-
-        if (Mentions("certificate"))
-        {
-            return $"the server's certificate was refused. {cause.Message}";
-        }
-
-        return $"the TLS handshake failed. If the server has no TLS, use http://. {cause.Message}";
-    }
+            CertificateRefusedException { HasUnknownCa: true } => Variable("AWS_CA_BUNDLE") is { } path
+                ? $"the server's certificate is from an unknown CA. Add that CA to {path} (AWS_CA_BUNDLE)"
+                : "the server's certificate is from an unknown CA. Set AWS_CA_BUNDLE to a PEM file with that CA",
+            CertificateRefusedException { IsExpired: true } =>
+                "the server's certificate has expired, or is not valid yet. Renew it, or correct this machine's clock",
+            CertificateRefusedException { IsForAnotherHost: true } =>
+                "the server's certificate is for another host name. Use one of its names in the endpoint's URL",
+            CertificateRefusedException => $"the server's certificate was refused. {cause.Message}",
+            _ => $"the TLS handshake failed. If the server has no TLS, use http://. {cause.Message}",
+        };
 }

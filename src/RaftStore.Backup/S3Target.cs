@@ -2,6 +2,8 @@ using System.Buffers;
 using System.Net;
 using System.Security.Cryptography;
 using Amazon.Runtime;
+using Amazon.Runtime.Credentials;
+using Amazon.RuntimeDependencies;
 using Amazon.S3;
 using Amazon.S3.Model;
 
@@ -153,9 +155,22 @@ public sealed class S3Target : BackupTarget
         // Uploads have Content-MD5 instead.
         config.RequestChecksumCalculation = RequestChecksumCalculation.WHEN_REQUIRED;
         config.ResponseChecksumValidation = ResponseChecksumValidation.WHEN_REQUIRED;
-        return WebIdentityCredentials.Find(_aws) is { } identity
-            ? new AmazonS3Client(identity, config)
-            : new AmazonS3Client(config);
+        return new AmazonS3Client(WebIdentityCredentials.Find(_aws) ?? FindCredentials(config), config);
+    }
+
+    private static AWSCredentials FindCredentials(AmazonS3Config config)
+    {
+        try
+        {
+            return DefaultAWSCredentialsIdentityResolver.GetCredentials(config);
+        }
+        catch (AmazonClientException failure) when (failure is not MissingRuntimeDependencyException)
+        {
+            throw new AmazonClientException(
+                "no credentials were found. Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_ROLE_ARN and "
+                    + "AWS_WEB_IDENTITY_TOKEN_FILE"
+            );
+        }
     }
 
     private IEnumerable<ListObjectsV2Response> Pages(string start, string? after)

@@ -128,7 +128,7 @@ internal sealed class ClusterIdGuard(
                     }
                     else if (!monitor.IsClosing)
                     {
-                        endpoints.Failed(node, result.Describe());
+                        endpoints.Failed(node, result.Describe(), result.IsAboutCertificate);
                     }
 
                     string? id = result.Response?.ClusterId;

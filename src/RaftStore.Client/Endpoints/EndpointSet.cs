@@ -72,9 +72,7 @@ internal sealed class EndpointSet(ClientContext context)
                 return null;
             }
 
-            bool involvesCertificate = All.Any(node =>
-                node.IsVerified && AttemptResult.IsAboutCertificate(node.Failure)
-            );
+            bool involvesCertificate = All.Any(node => node.IsVerified && node.HasCertificateProblem);
             return involvesCertificate ? DescribeFailures() : null;
         }
     }
@@ -192,6 +190,7 @@ internal sealed class EndpointSet(ClientContext context)
             node.IsReachable = true;
             node.HasResponded = true;
             node.Failure = null;
+            node.HasCertificateProblem = false;
             Reassess();
         }
 
@@ -223,18 +222,18 @@ internal sealed class EndpointSet(ClientContext context)
     /// <param name="reason">
     /// How the node failed, as a phrase that follows the node's address in the log message.
     /// </param>
-    public void Failed(NodeEndpoint node, string reason)
+    public void Failed(NodeEndpoint node, string reason, bool isAboutCertificate = false)
     {
         bool wasReachable;
         bool isNewCertificateProblem;
         lock (_gate)
         {
             wasReachable = node.IsReachable;
-            isNewCertificateProblem =
-                node.IsVerified && reason != node.Failure && AttemptResult.IsAboutCertificate(reason);
+            isNewCertificateProblem = node.IsVerified && reason != node.Failure && isAboutCertificate;
 
             node.IsReachable = false;
             node.Failure = reason;
+            node.HasCertificateProblem = isAboutCertificate;
             if (wasReachable)
             {
                 Reassess();

@@ -31,6 +31,9 @@ internal sealed class NodeEndpoint(Uri address, bool isSeed)
     /// <summary>How the node last failed, as a phrase that follows its address; null once it has responded.</summary>
     public string? Failure { get; set; }
 
+    /// <summary>True if <see cref="Failure"/> blames the certificate of either side.</summary>
+    public bool HasCertificateProblem { get; set; }
+
     /// <summary>If another cluster responded to the last probe: which one, and what to do. Otherwise null.</summary>
     public string? OtherCluster { get; set; }
 

@@ -169,7 +169,7 @@ internal sealed class NodeProber(
         {
             // A failed probe counts only if the node has not responded to another request meanwhile.
             node.FailedProbes++;
-            endpoints.Failed(node, result.Describe());
+            endpoints.Failed(node, result.Describe(), result.IsAboutCertificate);
         }
 
         if (result.Response is not null)

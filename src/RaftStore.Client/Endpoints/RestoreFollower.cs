@@ -169,7 +169,7 @@ internal sealed class RestoreFollower(
             }
             else
             {
-                endpoints.Failed(node, result.Describe());
+                endpoints.Failed(node, result.Describe(), result.IsAboutCertificate);
             }
         }
     }

@@ -541,7 +541,7 @@ internal sealed class RequestRunner : IAsyncDisposable
         }
         else if (result.Response is not null || AttemptResult.NeverConnected(result.Error, result.TimedOut))
         {
-            Endpoints.Failed(node, result.Describe());
+            Endpoints.Failed(node, result.Describe(), result.IsAboutCertificate);
         }
         else if (!(attempt.Call.Request.IsLongRunning && attempt.Call.Caller.IsCancellationRequested))
         {

@@ -1,5 +1,6 @@
 using System.Net.Sockets;
 using System.Security.Authentication;
+using RaftStore.Contracts.Tls;
 
 namespace RaftStore.Client;
 
@@ -33,6 +34,14 @@ internal readonly struct AttemptResult
 
     /// <summary>Whether the client cancelled the attempt before it got a response.</summary>
     public bool TimedOut { get; }
+
+    /// <summary>Whether either side has refused the other's certificate.</summary>
+    public bool IsAboutCertificate => Find<CertificateRefusedException>(Error) is not null || IsClientRefused(Error);
+
+    /// <summary>Whether the node has probably refused the client's certificate, or its lack of one.</summary>
+    public static bool IsClientRefused(Exception? error) =>
+        Find<ConnectionRejectedException>(error) is { InnerException: not TimeoutException }
+        || Find<AuthenticationException>(error)?.InnerException is not null;
 
     /// <summary>Describes the failure, as a phrase that follows the endpoint's address in an error message.</summary>
     public string Describe()
@@ -87,44 +96,27 @@ internal readonly struct AttemptResult
                         or HttpRequestError.NameResolutionError
                         or HttpRequestError.SecureConnectionError;
 
-    /// <summary>Whether a result of <see cref="Describe"/> blames the certificate of either side.</summary>
-    public static bool IsAboutCertificate(string? description) => description?.Contains("certificate") == true;
-
-    /// <remarks>
-    /// Only the messages say why a handshake failed. The names of the chain's errors in them are never translated.
-    /// </remarks>
     private static string? TlsErrorOf(Exception? error) =>
         error switch
         {
             not HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } => null,
-            _ when error.GetBaseException() is AuthenticationException { Message: var why }
-                    && why.Contains("certificate", StringComparison.OrdinalIgnoreCase) =>
-                $"sent a certificate that is not trusted here, because {FaultIn(why)} ({why.TrimEnd('.')})",
-            _ when error.GetBaseException().Message is var why
-                    && why.Contains("alert", StringComparison.OrdinalIgnoreCase) =>
-                $"refused the TLS handshake, perhaps because of the client certificate ({why.TrimEnd('.')})",
-            _ => "does not speak TLS; try http:// instead of https://",
+            { InnerException: CertificateRefusedException refusal } =>
+                $"sent a certificate that is not trusted here, because {FaultIn(refusal)} ({refusal.Message})",
+            _ when IsClientRefused(error) =>
+                $"refused the TLS handshake, perhaps because of the client certificate ({CauseOf(error)})",
+            _ => $"failed the TLS handshake ({CauseOf(error)}); if it has no TLS, try http:// instead of https://",
         };
 
-    private static string FaultIn(string message)
-    {
-        if (message.Contains("NameMismatch"))
-        {
-            return "it is for another host name";
-        }
+    private static string CauseOf(Exception error) => error.GetBaseException().Message.TrimEnd('.');
 
-        if (message.Contains("NotTimeValid"))
+    private static string FaultIn(CertificateRefusedException refusal) =>
+        refusal switch
         {
-            return "it has expired or is not valid yet";
-        }
-
-        if (message.Contains("PartialChain") || message.Contains("UntrustedRoot"))
-        {
-            return "its CA is unknown";
-        }
-
-        return "it is invalid";
-    }
+            { IsForAnotherHost: true } => "it is for another host name",
+            { IsExpired: true } => "it has expired or is not valid yet",
+            { HasUnknownCa: true } => "its CA is unknown",
+            _ => "it is invalid",
+        };
 
     private static T? Find<T>(Exception? error)
         where T : Exception => error is null ? null : error as T ?? Find<T>(error.InnerException);

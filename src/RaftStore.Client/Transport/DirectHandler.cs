@@ -1,4 +1,5 @@
 using System.Net.Security;
+using RaftStore.Contracts.Tls;
 
 namespace RaftStore.Client;
 
@@ -10,12 +11,16 @@ internal static class DirectHandler
     /// adds no retries, because only the caller knows whether a request may be repeated.
     /// </summary>
     /// <param name="tls">Null for the system's defaults.</param>
-    public static SocketsHttpHandler Create(SslClientAuthenticationOptions? tls) =>
-        new()
+    public static SocketsHttpHandler Create(SslClientAuthenticationOptions? tls)
+    {
+        tls ??= new();
+        tls.RemoteCertificateValidationCallback ??= TrustAnchors.ValidateByDefault;
+        return new()
         {
             UseProxy = false,
             AllowAutoRedirect = false,
             UseCookies = false,
-            SslOptions = tls ?? new(),
+            SslOptions = tls,
         };
+    }
 }

@@ -4,6 +4,7 @@ using System.Security.Authentication;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using RaftStore.Cluster.Settings;
+using RaftStore.Contracts.Tls;
 
 namespace RaftStore.Cluster.Tls;
 
@@ -90,7 +91,8 @@ internal sealed class RevocationFile
     /// <summary>Makes an HTTP client refuse revoked servers, besides what it refuses already.</summary>
     public void AddTo(SslClientAuthenticationOptions options)
     {
-        RemoteCertificateValidationCallback? validate = options.RemoteCertificateValidationCallback;
+        RemoteCertificateValidationCallback validate = options.RemoteCertificateValidationCallback
+            ?? TrustAnchors.ValidateByDefault;
         options.RemoteCertificateValidationCallback = (sender, certificate, chain, errors) =>
         {
             // Throw, because after a plain "false" the TLS error would not say why.
@@ -99,12 +101,7 @@ internal sealed class RevocationFile
                 throw new AuthenticationException("The remote certificate is revoked in --tls-crl");
             }
 
-            if (validate is null && errors != SslPolicyErrors.None)
-            {
-                throw new AuthenticationException($"The remote certificate is invalid: {errors}");
-            }
-
-            return validate is null || validate(sender, certificate, chain, errors);
+            return validate(sender, certificate, chain, errors);
         };
     }
 

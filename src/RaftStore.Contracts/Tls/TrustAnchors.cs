@@ -1,5 +1,4 @@
 using System.Net.Security;
-using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 
 namespace RaftStore.Contracts.Tls;
@@ -34,23 +33,25 @@ public static class TrustAnchors
     public static void Trust(this SslClientAuthenticationOptions options, X509Certificate2Collection authorities)
     {
         options.CertificateChainPolicy = PolicyFor(authorities);
-        if (authorities.Any(authority => authority.Subject != authority.Issuer))
+        options.RemoteCertificateValidationCallback = (_, _, chain, errors) =>
         {
-            // Only an intermediate CA needs a callback. It throws, because after a plain "false" the TLS error would
-            // not say why validation failed.
-            options.RemoteCertificateValidationCallback = (_, _, chain, errors) =>
-                (errors & ~SslPolicyErrors.RemoteCertificateChainErrors, FaultsOf(chain)) switch
-                {
-                    (SslPolicyErrors.None, X509ChainStatusFlags.NoError) => true,
-                    (SslPolicyErrors.None, var faults) => throw new AuthenticationException(
-                        $"The remote certificate's chain is invalid: {faults}"
-                    ),
-                    (var others, _) => throw new AuthenticationException(
-                        $"The remote certificate is invalid: {others}"
-                    ),
-                };
-        }
+            X509ChainStatusFlags faults = FaultsOf(chain);
+            return
+                (errors & ~SslPolicyErrors.RemoteCertificateChainErrors) == 0 && faults == X509ChainStatusFlags.NoError
+                ? true
+                : throw new CertificateRefusedException(errors, faults);
+        };
     }
+
+    /// <summary>
+    /// Accepts what .NET accepts by default. A refusal is a <see cref="CertificateRefusedException"/>.
+    /// </summary>
+    public static bool ValidateByDefault(
+        object sender,
+        X509Certificate? certificate,
+        X509Chain? chain,
+        SslPolicyErrors errors
+    ) => errors == SslPolicyErrors.None ? true : throw new CertificateRefusedException(errors, StatusOf(chain));
 
     /// <summary>
     /// The validation errors of a chain built with <see cref="PolicyFor"/>. A trusted CA may be either the root of the
@@ -58,9 +59,7 @@ public static class TrustAnchors
     /// </summary>
     public static X509ChainStatusFlags FaultsOf(X509Chain? chain)
     {
-        X509ChainStatusFlags faults = chain?.ChainStatus.Aggregate(X509ChainStatusFlags.NoError, (all, one) =>
-            all | one.Status
-        ) ?? UnknownCa;
+        X509ChainStatusFlags faults = StatusOf(chain);
         return chain is not null && AnchorOf(chain) is not null
             ? faults & ~UnknownCa
             : faults | X509ChainStatusFlags.UntrustedRoot;
@@ -75,4 +74,7 @@ public static class TrustAnchors
                     trusted.RawDataMemory.Span.SequenceEqual(shown.RawDataMemory.Span)
                 )
             );
+
+    private static X509ChainStatusFlags StatusOf(X509Chain? chain) =>
+        chain?.ChainStatus.Aggregate(X509ChainStatusFlags.NoError, (all, one) => all | one.Status) ?? UnknownCa;
 }

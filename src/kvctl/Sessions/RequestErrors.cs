@@ -1,5 +1,6 @@
 using RaftStore.Client;
 using RaftStore.Cluster.Diagnostics;
+using RaftStore.Contracts.Tls;
 using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Sessions;
@@ -7,7 +8,6 @@ namespace RaftStore.Kvctl.Sessions;
 /// <summary>Prints a failed request's outcome, its cause and a hint, and chooses the exit code.</summary>
 internal static class RequestErrors
 {
-    /// <summary>The advice for an expired certificate; see <see cref="IsCertificateExpired"/>.</summary>
     /// <summary>
     /// Rewrites error messages for kvctl's users. HTTP API parameters become kvctl options, and sentences about an
     /// unknown outcome are dropped, because <see cref="OutcomeOf"/> says that already.
@@ -148,10 +148,9 @@ internal static class RequestErrors
             { Code: RaftStoreErrorCode.WrongCluster, Status: not null } =>
                 " Correct --endpoints or --cluster-id. After a restore, log in with --endpoints, and then repeat kvctl context add.",
             { Code: RaftStoreErrorCode.WrongCluster } => " Correct --endpoints, or name the cluster with --cluster-id.",
-            _ when IsCertificateExpired(failure) => " " + Diagnosis.RenewCertificate,
-            { InnerException: HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } } =>
-                TlsAdvice(failure.Message),
-            { Status: null } when failure.Message.Contains("client certificate") => " Check --cert and --key.",
+            _ when failure.GetBaseException() is CertificateRefusedException refusal => Advice(refusal),
+            _ when AttemptResult.IsClientRefused(failure) => " Check --cert and --key.",
+            { InnerException: HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } } => "",
             { InnerException: HttpRequestException { HttpRequestError: HttpRequestError.ResponseEnded } } =>
                 " If the cluster uses TLS, use https://. If it asks for client certificates, check --cert; the node's log says why it refuses one.",
             { Status: 401, Detail: { } detail } when detail.StartsWith("The token is refused") => "",
@@ -161,23 +160,12 @@ internal static class RequestErrors
             _ => "",
         };
 
-    private static string TlsAdvice(string message)
-    {
-        if (message.Contains("NameMismatch"))
+    private static string Advice(CertificateRefusedException refusal) =>
+        refusal switch
         {
-            return " Use a host name from the certificate, or issue a new one with tls init --hosts.";
-        }
-
-        return message.Contains("not trusted")
-            ? " Give the cluster's CA certificate with --cacert, in one file with any intermediate ones."
-            : "";
-    }
-
-    /// <summary>
-    /// Whether a node's certificate was rejected as expired or not yet valid. Only the exception's message says why a
-    /// certificate was rejected.
-    /// </summary>
-    public static bool IsCertificateExpired(RaftStoreException? failure) =>
-        failure is { InnerException: HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } }
-        && failure.Message.Contains("NotTimeValid");
+            { IsExpired: true } => " " + Diagnosis.RenewCertificate,
+            { IsForAnotherHost: true } =>
+                " Use a host name from the certificate, or issue a new one with tls init --hosts.",
+            _ => " Give the cluster's CA certificate with --cacert, in one file with any intermediate ones.",
+        };
 }

@@ -2,6 +2,7 @@ using System.Text.Json.Serialization.Metadata;
 using RaftStore.Client;
 using RaftStore.Cluster.Diagnostics;
 using RaftStore.Contracts;
+using RaftStore.Contracts.Tls;
 using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Sessions;
@@ -103,7 +104,8 @@ internal sealed class SessionSurveyor(Session session, RaftStoreClient client, C
                 _rejection ??= failure;
             }
 
-            return (null, new(failure.Message, failure.IsDenied, RequestErrors.IsCertificateExpired(failure)));
+            bool isExpired = failure.GetBaseException() is CertificateRefusedException { IsExpired: true };
+            return (null, new(failure.Message, failure.IsDenied, isExpired));
         }
     }
 

@@ -306,7 +306,7 @@ public sealed class DataCommandTests
         using var plain = new PlainServer();
         Shell.Ran ran = await Shell.RunAsync([new Uri($"https://{plain.Authority}")], "get", "k");
 
-        Assert.Contains("does not speak TLS; try http:// instead of https://", ran.Error);
+        Assert.Contains("if it has no TLS, try http:// instead of https://", ran.Error);
     }
 
     [Fact]
