@@ -35,7 +35,7 @@
 #                    1000,3000; cloud: 1000). Each agent needs an open file
 #   --watches N      watches on different keys (30000)
 #   --objects N      objects of 4 kB in the part bulk (100000)
-#   --quiet S        how long to measure quiet clients (10)
+#   --quiet S        how long to measure quiet agents (10)
 #   --rounds N       rounds, of which the median counts (busy: 3; the others: 1)
 #   --seconds S      length of a round (1.5); each rate runs three times as long
 #

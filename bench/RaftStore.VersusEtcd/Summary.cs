@@ -75,7 +75,7 @@ internal static class Summary
         ),
         new("CPU of an idle cluster", "ms/s", Part.Fleet, Scenario.Agents, "agents", 0, Metric.CpuMsPerSecond),
         new(
-            "CPU for 3,000 quiet clients",
+            "CPU for 3,000 quiet agents",
             "ms/s",
             Part.Fleet,
             Scenario.Agents,
@@ -84,7 +84,7 @@ internal static class Summary
             Metric.CpuMsPerSecond,
             IsPlotted: true
         ),
-        new("memory for each quiet client", "KiB", Part.Fleet, Scenario.Agents, "agents", 3000, Metric.AgentKiB),
+        new("memory for each agent", "KiB", Part.Fleet, Scenario.Agents, "agents", 3000, Metric.AgentKiB),
         new(
             "time to renew a lease",
             "ms",

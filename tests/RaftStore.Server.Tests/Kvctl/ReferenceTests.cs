@@ -52,7 +52,9 @@ public sealed class ReferenceTests
                 page.Append(command.Parents.Contains(root) ? "### " : "#### ")
                     .Append(command.FullName())
                     .Append("\n\n");
-                page.Append(command.Action is null ? "" : $"```text\n{CommandHelp.Usages(command).First()}\n```\n\n");
+                string usage = CommandHelp.Usages(command).First();
+                bool repeatsHeading = command.Action is null || usage.Replace(" [options]", "") == command.FullName();
+                page.Append(repeatsHeading ? "" : $"```text\n{usage}\n```\n\n");
                 page.Append(Paragraphs(command.Description!));
                 page.Append(command.Aliases.Count > 0 ? $"Aliases: `{string.Join("`, `", command.Aliases)}`.\n\n" : "");
                 page.Append(Examples.Of(command) is { Length: > 0 } examples ? $"```bash\n{examples}\n```\n\n" : "");
