@@ -180,7 +180,12 @@ internal static class TopCommand
         string Rate(long count) => $"{1000.0 * count / traffic.DurationMs:0.#}";
         string[] Cells(string name, Accesses accesses) => [name, Rate(accesses.Reads), Rate(accesses.Writes)];
         static string NameOf(HotKey key) =>
-            key.Key.Length == 0 ? "other keys" : TerminalEscaper.Line(key.Key) + (key.IsPrefix ? "…" : "");
+            key switch
+            {
+                { Key.Length: 0 } => "other keys",
+                { IsPrefix: true } => TerminalEscaper.Line(key.Key) + "…",
+                _ => TerminalEscaper.Line(key.Key),
+            };
     }
 
     /// <summary>

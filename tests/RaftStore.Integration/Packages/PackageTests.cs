@@ -61,7 +61,7 @@ public sealed class PackageTests
     public async Task Consumer_OfEveryLibrary_BuildsWithoutWarningsAndRuns()
     {
         using Workspace workspace = new();
-        WriteConsumer(workspace, [.. Libraries, "RaftStore.Testing"]);
+        workspace.WriteConsumer(Repository.Read(Workspace.ConsumerPath), [.. Libraries, "RaftStore.Testing"]);
         await workspace.DotnetAsync("build", "Consumer", "--output", "out", "-warnaserror");
 
         Assert.Contains("Everything works on .NET 11.", await workspace.DotnetAsync("out/Consumer.dll"));
@@ -231,29 +231,4 @@ public sealed class PackageTests
     }
 
     private static void AssertPassed(string output) => Assert.Matches(@"Failed: +0, Passed: +[1-9]", output);
-
-    private static void WriteConsumer(Workspace workspace, string[] packages)
-    {
-        workspace.Write(
-            "Consumer/Program.cs",
-            Repository.Read("tests/RaftStore.Integration/Packages/Consumer/Program.cs")
-        );
-        workspace.Write(
-            "Consumer/Consumer.csproj",
-            $"""
-            <Project Sdk="Microsoft.NET.Sdk.Web">
-              <PropertyGroup>
-                <TargetFramework>net11.0</TargetFramework>
-                <Nullable>enable</Nullable>
-                <ImplicitUsings>enable</ImplicitUsings>
-                <IsAotCompatible>true</IsAotCompatible>
-                <!-- A feed may lack the lowest versions that Orleans accepts. -->
-                <NoWarn>NU1603</NoWarn>
-                <JsonSerializerIsReflectionEnabledByDefault>false</JsonSerializerIsReflectionEnabledByDefault>
-              </PropertyGroup>
-              <ItemGroup>{string.Concat(packages.Select(Workspace.Reference))}</ItemGroup>
-            </Project>
-            """
-        );
-    }
 }

@@ -3,6 +3,8 @@ namespace RaftStore.Integration.Packages;
 /// <summary>A user's directory outside the checkout, which gets RaftStore from the packed files alone.</summary>
 internal sealed class Workspace : IDisposable
 {
+    public const string ConsumerPath = "tests/RaftStore.Integration/Packages/Consumer/Program.cs";
+
     private readonly DirectoryInfo _root;
 
     /// <param name="feed">The directory of the packages; null for <see cref="Feed"/>.</param>
@@ -55,6 +57,31 @@ internal sealed class Workspace : IDisposable
     {
         Directory.CreateDirectory(Path.GetDirectoryName(PathOf(path))!);
         File.WriteAllText(PathOf(path), text);
+    }
+
+    /// <summary>Writes the project Consumer, with a version of <see cref="ConsumerPath"/>.</summary>
+    public void WriteConsumer(string program, string[] packages)
+    {
+        Write("Consumer/Program.cs", program);
+        Write(
+            "Consumer/Consumer.csproj",
+            $"""
+            <Project Sdk="Microsoft.NET.Sdk.Web">
+              <PropertyGroup>
+                <TargetFramework>net11.0</TargetFramework>
+                <Nullable>enable</Nullable>
+                <ImplicitUsings>enable</ImplicitUsings>
+                <IsAotCompatible>true</IsAotCompatible>
+                <!-- A feed may lack the lowest versions that Orleans accepts. -->
+                <NoWarn>NU1603</NoWarn>
+                <JsonSerializerIsReflectionEnabledByDefault>false</JsonSerializerIsReflectionEnabledByDefault>
+              </PropertyGroup>
+              <ItemGroup>{string.Concat(
+                packages.Select(name => $"<PackageReference Include='{name}' Version='*-*' />")
+            )}</ItemGroup>
+            </Project>
+            """
+        );
     }
 
     /// <summary>Runs a dotnet command that must succeed, and returns its output.</summary>

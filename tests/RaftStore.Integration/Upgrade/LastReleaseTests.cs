@@ -114,7 +114,13 @@ public sealed class LastReleaseTests : IDisposable
     public async Task Application_BuiltWithTheReleasesPackages_RunsAgainstThisBuild()
     {
         using Workspace workspace = new(Path.Combine(Release, "nuget"));
-        string[] packages = ["Client", "Configuration", "DataProtection", "DistributedLock"];
+        string[] packages =
+        [
+            "RaftStore.Client",
+            "RaftStore.Configuration",
+            "RaftStore.DataProtection",
+            "RaftStore.DistributedLock",
+        ];
 
         // Without that symbol, the program uses the cluster in its argument.
         string program = await Programs.RunAsync(
@@ -122,23 +128,9 @@ public sealed class LastReleaseTests : IDisposable
             "-C",
             Repository.Root,
             "show",
-            $"{Path.GetFileName(Release).Split('-')[1]}:tests/RaftStore.Integration/Packages/Consumer/Program.cs"
+            $"{Path.GetFileName(Release).Split('-')[1]}:{Workspace.ConsumerPath}"
         );
-        workspace.Write("Consumer/Program.cs", $"#undef NET10_0_OR_GREATER\n{program}");
-        workspace.Write(
-            "Consumer/Consumer.csproj",
-            $"""
-            <Project Sdk="Microsoft.NET.Sdk.Web">
-              <PropertyGroup>
-                <TargetFramework>net11.0</TargetFramework>
-                <ImplicitUsings>enable</ImplicitUsings>
-              </PropertyGroup>
-              <ItemGroup>{string.Concat(
-                packages.Select(name => $"<PackageReference Include='RaftStore.{name}' Version='*-*' />")
-            )}</ItemGroup>
-            </Project>
-            """
-        );
+        workspace.WriteConsumer($"#undef NET10_0_OR_GREATER\n{program}", packages);
         await workspace.DotnetAsync("build", "Consumer", "--output", "out");
         using LoopbackCluster cluster = await LoopbackCluster.StartSecuredAsync(3);
 

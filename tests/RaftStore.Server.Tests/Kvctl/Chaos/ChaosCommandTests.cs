@@ -162,11 +162,19 @@ public sealed class ChaosCommandTests : IDisposable
             {
                 "/v1/status" => Reply.Json(
                     200,
-                    """{"id":"1","name":"x1","phase":"running","role":"leader","term":4,"leader":"x1","commitIndex":1,"appliedIndex":1,"revision":1,"version":"0.1.0"}"""
+                    """
+                    {"id":"1","name":"x1","phase":"running","role":"leader","term":4,"leader":"x1",
+                    "commitIndex":1,"appliedIndex":1,"revision":1,"version":"0.1.0"}
+                    """
                 ),
                 "/v1/cluster" => Reply.Json(
                     200,
-                    $$"""{"clusterId":"c","leader":"x1","term":4,"commitIndex":1,"members":[{"id":"1","name":"x1","role":"voter","client":"{{self!.GetLeftPart(UriPartial.Authority)}}"}]}"""
+                    $$"""
+                    {"clusterId":"c","leader":"x1","term":4,"commitIndex":1,
+                    "members":[{"id":"1","name":"x1","role":"voter","client":"{{self!.GetLeftPart(
+                        UriPartial.Authority
+                    )}}"}]}
+                    """
                 ),
                 _ => Reply.Problem(404, "not-found", null),
             }
@@ -283,7 +291,12 @@ public sealed class ChaosCommandTests : IDisposable
             {
                 "/v1/status" => Reply.Json(
                     200,
-                    $$"""{"id":"{{number}}","name":"n{{number}}","phase":"running","role":"{{(number == 2 ? "leader" : "follower")}}","term":4,"leader":"n2","commitIndex":1,"appliedIndex":1,"revision":1,"version":"0.1.0"}"""
+                    $$"""
+                    {"id":"{{number}}","name":"n{{number}}","phase":"running","role":"{{(
+                        number == 2 ? "leader" : "follower"
+                    )}}",
+                    "term":4,"leader":"n2","commitIndex":1,"appliedIndex":1,"revision":1,"version":"0.1.0"}
+                    """
                 ),
                 "/v1/cluster" => Reply.Json(
                     200,
@@ -291,7 +304,10 @@ public sealed class ChaosCommandTests : IDisposable
                 ),
                 "/v1/faults" when number == 2 && request.Method == "GET" => Reply.Json(
                     200,
-                    """{"to":[{"peer":"n1","drop":true,"delayMs":0}],"from":[{"peer":"n3","drop":false,"delayMs":40}],"stallLogMs":9,"tickFactor":0.5,"framesDropped":3,"framesDelayed":4}"""
+                    """
+                    {"to":[{"peer":"n1","drop":true,"delayMs":0}],"from":[{"peer":"n3","drop":false,"delayMs":40}],
+                    "stallLogMs":9,"tickFactor":0.5,"framesDropped":3,"framesDelayed":4}
+                    """
                 ),
                 "/readyz/linearizable_read" => Reply.Empty(200, "RaftStore-Leader: n2"),
                 "/v1/faults" => Reply.Json(200, NoFaults),
