@@ -142,6 +142,12 @@ internal sealed class AuthService(
             return refused;
         }
 
+        bool isAdministrator = permissions.Check(call with { Permission = RequiredPermission.Auth }, current!) is null;
+        if (!isAdministrator && passwords.CountOwnChange(name) is { } tooOften)
+        {
+            return tooOften;
+        }
+
         (string? hash, Problem? unusable) = await makeHash(current!.FindUser(name));
 
         // Users may change their own password without the permission 'auth', so the change takes the cluster's account,

@@ -68,6 +68,8 @@ internal sealed partial class PasswordHashing : IDisposable
     /// </summary>
     private readonly FailureLimiter<(string User, IPAddress From)> _cacheMisses = new(MaxUserFailures);
 
+    private readonly FailureLimiter<string> _ownChanges = new(MaxUserFailures);
+
     /// <summary>
     /// A cache of verified passwords, indexed by the account's stored hash. Without the cache, a client that sends its
     /// password with every request would wait for hashing each time. The cache holds only keyed hashes of the
@@ -108,7 +110,16 @@ internal sealed partial class PasswordHashing : IDisposable
         _cacheMisses.Dispose();
         _addressFailures.Dispose();
         _addressQueues.Dispose();
+        _ownChanges.Dispose();
     }
+
+    /// <summary>
+    /// Counts a user's change of their own password. Each makes concurrent changes of the rules start again, so without
+    /// a limit, a user could hold off their own removal.
+    /// </summary>
+    /// <returns>The error, if there were too many.</returns>
+    public Problem? CountOwnChange(string user) =>
+        _ownChanges.TryCount(user) ? null : MustWait("This password was changed too often.");
 
     /// <summary>Parses a base64-encoded bcrypt hash from a client of etcd's API.</summary>
     /// <returns>The hash, or an error if the text is not a valid hash.</returns>

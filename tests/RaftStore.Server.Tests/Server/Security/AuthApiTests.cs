@@ -154,6 +154,18 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
         Assert.Equal(200, await AskAsync("PUT", "/v1/kv/app/x", "1", $"Basic {_ada}:new"));
     }
 
+    [Fact]
+    public async Task Password_OfTheCallerChangedAgainAndAgain_IsRefusedUnlikeAnAdministratorsChange()
+    {
+        const string Same = """{"password":"hers"}""";
+
+        await Eventually.HoldsAsync("a change is refused", async () =>
+            await AskAsync("PUT", $"/v1/auth/users/{_ada}", Same, $"Basic {_ada}:hers") == 429
+        );
+
+        Assert.Equal(200, await AskAsync("PUT", $"/v1/auth/users/{_ada}", Same, Root));
+    }
+
     // Defect: giving the lock back deleted the key, although ending the lease was refused.
     [Fact]
     public async Task Lock_WithAKeyOfSomebodyElseOnItsLease_CannotBeGivenBack()
