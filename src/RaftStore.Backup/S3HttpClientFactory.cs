@@ -21,7 +21,7 @@ internal sealed class S3HttpClientFactory(X509Certificate2Collection? authoritie
     public override HttpClient CreateHttpClient(IClientConfig clientConfig)
     {
         SocketsHttpHandler sockets = new() { AllowAutoRedirect = false };
-        sockets.SslOptions.RemoteCertificateValidationCallback = TrustAnchors.ValidateByDefault;
+        sockets.SslOptions.ExplainRefusals();
         if (authorities is not null)
         {
             sockets.SslOptions.Trust(authorities);

@@ -41,7 +41,7 @@ internal readonly struct AttemptResult
     /// <summary>Whether the node has probably refused the client's certificate, or its lack of one.</summary>
     public static bool IsClientRefused(Exception? error) =>
         Find<ConnectionRejectedException>(error) is { InnerException: not TimeoutException }
-        || Find<AuthenticationException>(error)?.InnerException is not null;
+        || Find<AuthenticationException>(error)?.InnerException is not (null or AuthenticationException);
 
     /// <summary>Describes the failure, as a phrase that follows the endpoint's address in an error message.</summary>
     public string Describe()
@@ -100,7 +100,7 @@ internal readonly struct AttemptResult
         error switch
         {
             not HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } => null,
-            { InnerException: CertificateRefusedException refusal } =>
+            _ when Find<CertificateRefusedException>(error) is { } refusal =>
                 $"sent a certificate that is not trusted here, because {FaultIn(refusal)} ({refusal.Message})",
             _ when IsClientRefused(error) =>
                 $"refused the TLS handshake, perhaps because of the client certificate ({CauseOf(error)})",

@@ -14,7 +14,7 @@ internal static class DirectHandler
     public static SocketsHttpHandler Create(SslClientAuthenticationOptions? tls)
     {
         tls ??= new();
-        tls.RemoteCertificateValidationCallback ??= TrustAnchors.ValidateByDefault;
+        tls.ExplainRefusals();
         return new()
         {
             UseProxy = false,

@@ -91,8 +91,7 @@ internal sealed class RevocationFile
     /// <summary>Makes an HTTP client refuse revoked servers, besides what it refuses already.</summary>
     public void AddTo(SslClientAuthenticationOptions options)
     {
-        RemoteCertificateValidationCallback validate = options.RemoteCertificateValidationCallback
-            ?? TrustAnchors.ValidateByDefault;
+        RemoteCertificateValidationCallback validate = options.ExplainRefusals();
         options.RemoteCertificateValidationCallback = (sender, certificate, chain, errors) =>
         {
             // Throw, because after a plain "false" the TLS error would not say why.

@@ -44,14 +44,13 @@ public static class TrustAnchors
     }
 
     /// <summary>
-    /// Accepts what .NET accepts by default. A refusal is a <see cref="CertificateRefusedException"/>.
+    /// Makes a client that has no callback throw <see cref="CertificateRefusedException"/>. It accepts the same as
+    /// before.
     /// </summary>
-    public static bool ValidateByDefault(
-        object sender,
-        X509Certificate? certificate,
-        X509Chain? chain,
-        SslPolicyErrors errors
-    ) => errors == SslPolicyErrors.None ? true : throw new CertificateRefusedException(errors, StatusOf(chain));
+    /// <returns>The client's callback.</returns>
+    public static RemoteCertificateValidationCallback ExplainRefusals(this SslClientAuthenticationOptions options) =>
+        options.RemoteCertificateValidationCallback ??= (_, _, chain, errors) =>
+            errors == SslPolicyErrors.None ? true : throw new CertificateRefusedException(errors, StatusOf(chain));
 
     /// <summary>
     /// The validation errors of a chain built with <see cref="PolicyFor"/>. A trusted CA may be either the root of the

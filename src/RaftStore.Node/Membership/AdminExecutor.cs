@@ -137,7 +137,11 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc) : LoopComp
         {
             case MembershipAction { Change: MemberRemoval { Force: false } removal }:
                 // A voter that has only just frozen, or whose disk hangs, still looks well. A new entry shows it.
-                task.ProbeIndex = task.ProbeIndex > 0 ? task.ProbeIndex : context.Core.AppendNoOp();
+                if (task.ProbeIndex == 0)
+                {
+                    task.ProbeIndex = context.Core.AppendNoOp();
+                }
+
                 HandleStart(task, context.Core.ChangeMembership(removal with { ProbeIndex = task.ProbeIndex }));
                 break;
             case MembershipAction change:

@@ -257,6 +257,11 @@ public sealed class HealthFaults(ILauncher launcher, HealthViews views)
         Assert.Equal(503, (await node.Http.SendJsonAsync(HttpMethod.Get, "/readyz/backups", null)).Status);
         File.Delete(blocker);
         await views.PassAsync(cluster, node);
+
+        // The directory cannot be deleted while the node writes to it.
+        await cluster.HoldsAsync("the first backup is written", async () =>
+            (await node.Http.SendJsonAsync(HttpMethod.Get, "/v1/backups", null)).Body.Contains("lastSuccess")
+        );
     }
 
     private async Task MissRenewalAsync()

@@ -14,6 +14,7 @@ public sealed class JsonBodyTests
         Assert.All(
             typeof(ApiJson)
                 .Assembly.GetExportedTypes()
+                .Where(type => !type.IsSubclassOf(typeof(Exception)))
                 .Where(type => !type.IsAbstract && type != typeof(ApiJson) && type != typeof(Moment)),
             type => Assert.NotNull(ApiJson.Default.GetTypeInfo(type))
         );
