@@ -133,7 +133,7 @@ Consumers     default  anyone  need_consumers test_suite
 Pods          default  root    need_etcd need_pod_tools test_suite
 Vault         default  anyone  need_vault test_suite
 Issuers       default  anyone  need_etcd need_kubernetes need_vault need_oidc_provider need_chromium test_suite
-Upgrade       default  anyone  need_last_release need_next_version test_suite
+Upgrade       default  anyone  need_last_release need_next_version need_nuget_packages test_suite
 Monitoring    default  anyone  need_prometheus test_suite
 Failover      default  anyone  need_etcd test_suite
 Packages      default  anyone  need_nuget_packages need_dnx test_suite

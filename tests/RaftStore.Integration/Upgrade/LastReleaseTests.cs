@@ -110,10 +110,12 @@ public sealed class LastReleaseTests : IDisposable
         AssertHasAllWrites(await ListBackupAsync(cluster, backupKey));
     }
 
-    [Fact]
-    public async Task Application_BuiltWithTheReleasesPackages_RunsAgainstThisBuild()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Application_OfTheRelease_BuildsWithOldOrNewPackagesAndRunsAgainstThisBuild(bool hasNewPackages)
     {
-        using Workspace workspace = new(Path.Combine(Release, "nuget"));
+        using Workspace workspace = new(hasNewPackages ? Workspace.Feed : Path.Combine(Release, "nuget"));
         string[] packages =
         [
             "RaftStore.Client",
