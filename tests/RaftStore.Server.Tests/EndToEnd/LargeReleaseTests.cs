@@ -27,7 +27,7 @@ public sealed class LargeReleaseTests
         // The build for the .NET runtime needs twice the memory of the smallest native node.
         string memory = ServerProgram.Command.Length == 1 ? "128MiB" : "256MiB";
 
-        // A retry after a timeout would not get the result, which is too long to remember.
+        // A retry, after a timeout or on a quicker node, would not get the result, which is too long to remember.
         string[] timeouts = ["--election-timeout-min", "6s", "--election-timeout-max", "7s", "--request-timeout", "1m"];
         using LoopbackCluster cluster = await LoopbackCluster.StartAsync(3, ["--max-memory", memory, .. timeouts]);
         TestNode follower = await cluster.FollowerAsync();
@@ -37,6 +37,7 @@ public sealed class LargeReleaseTests
             new RaftStoreClientOptions
             {
                 Endpoints = [follower.ClientUrl],
+                DiscoverMembers = false,
                 Timeout = Eventually.Deadline,
                 AttemptTimeout = Eventually.Deadline,
             }
