@@ -55,7 +55,7 @@ internal sealed class ClockProposer(LoopContext context, LogState log) : LoopCom
         long timeMs = Math.Clamp(context.NowMs + offsetMs, 1, Attribution.MaxTimeMs);
         ReadOnlyMemory<byte> command = new SetClockCommand(timeMs, idleMs).Encode();
         if (
-            log.HasSpaceFor(LogState.CostOf(EntryBatch.EntryHeaderBytes + command.Length), freesSpace: true)
+            log.HasSpaceFor(log.CostOf(EntryBatch.EntryHeaderBytes + command.Length), freesSpace: true)
             && context.Core.Propose([command]).Status == ProposeStatus.Appended
         )
         {

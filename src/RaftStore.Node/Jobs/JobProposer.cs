@@ -55,7 +55,7 @@ internal sealed class JobProposer(LoopContext context, LogState log, Applier app
         if (
             !IsFree
             || (context.IsLowOnMemory && !freesSpace)
-            || !log.HasSpaceFor(LogState.CostOf(EntryBatch.EntryHeaderBytes + command.Length), freesSpace)
+            || !log.HasSpaceFor(log.CostOf(EntryBatch.EntryHeaderBytes + command.Length), freesSpace)
         )
         {
             return false;

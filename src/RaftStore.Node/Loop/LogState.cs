@@ -139,9 +139,10 @@ internal sealed class LogState
     /// <remarks>
     /// Each log record has a header. If a record does not fit in the current segment, the rest of the segment is
     /// wasted. To allow for waste at the end of a segment, a large record counts as twice its length. The log's reserve
-    /// covers the little space that small records waste.
+    /// covers what small records waste, so a record is small only in proportion to the reserve.
     /// </remarks>
-    public static long CostOf(long bytes) => RecordOverheadBytes + (bytes > EntryBatch.SealBytes ? 2 * bytes : bytes);
+    public long CostOf(long bytes) =>
+        RecordOverheadBytes + (bytes > Math.Min(EntryBatch.SealBytes, _reserveBytes / 16) ? 2 * bytes : bytes);
 
     /// <summary>Passes a request to the log's thread and returns at once.</summary>
     public void Write(PersistRequest request)

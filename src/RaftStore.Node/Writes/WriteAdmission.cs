@@ -78,7 +78,7 @@ internal sealed class WriteAdmission(LoopContext context, LogState log)
         // CostOf is a pessimistic estimate, so a write that is alone is checked by its plain size. If even that does
         // not fit, and no space is being preallocated, waiting will not help.
         bool isAlone = _isFirst && log.IsIdle;
-        long costWithIt = _logCost + LogState.CostOf(bytes);
+        long costWithIt = _logCost + log.CostOf(bytes);
         bool fits = log.HasSpaceFor(isAlone ? bytes : costWithIt, freesSpace);
         bool neverFits = !fits && isAlone && !log.IsPreallocating;
         if (neverFits && !freesSpace)
