@@ -155,14 +155,21 @@ public sealed class S3Target : BackupTarget
         // Uploads have Content-MD5 instead.
         config.RequestChecksumCalculation = RequestChecksumCalculation.WHEN_REQUIRED;
         config.ResponseChecksumValidation = ResponseChecksumValidation.WHEN_REQUIRED;
-        return new AmazonS3Client(WebIdentityCredentials.Find(_aws) ?? FindCredentials(config), config);
+        if (WebIdentityCredentials.Find(_aws) is { } identity)
+        {
+            return new AmazonS3Client(identity, config);
+        }
+
+        // The client gets no fixed credentials, so that it looks them up for each request and notices rotated ones.
+        RequireCredentials(config);
+        return new AmazonS3Client(config);
     }
 
-    private static AWSCredentials FindCredentials(AmazonS3Config config)
+    private static void RequireCredentials(AmazonS3Config config)
     {
         try
         {
-            return DefaultAWSCredentialsIdentityResolver.GetCredentials(config);
+            _ = DefaultAWSCredentialsIdentityResolver.GetCredentials(config);
         }
         catch (AmazonClientException failure) when (failure is not MissingRuntimeDependencyException)
         {
