@@ -114,6 +114,19 @@ public sealed class HistoryCommandTests
         ran.AssertExit(0, "the history before revision 5 was dropped already\n");
     }
 
+    [Fact]
+    public async Task Compact_AgeOfZero_ErasesUpToTheCurrentRevisionWhateverTheClocks()
+    {
+        using var server = new ScriptedServer(request =>
+            Reply.Json(200, $$"""{"revision":{{(request.Target.Contains("at=") ? 8 : 9)}},"compactedRevision":9}""")
+        );
+
+        Shell.Ran ran = await Shell.RunAsync(server, "compact", "0s", "--prefix", "secret");
+
+        Assert.Equal(0, ran.Code);
+        Assert.Contains("\"revision\":9", server.Requests.Single(request => request.Method == "POST").BodyText);
+    }
+
     [Theory]
     [InlineData(400, "future-revision", 2)]
     [InlineData(504, "timeout", 5)]
