@@ -15,21 +15,22 @@ async function swap(key, etag, value) {
 /** The key as text, and the value as a Buffer. */
 const decode = ({ key, value = "" }) => [Buffer.from(key, "base64").toString(), Buffer.from(value, "base64")];
 
-/** Returns a revision, and the keys of a prefix at that revision. */
+/** Returns the cluster's id, a revision, and the keys of a prefix at that revision. */
 async function readAll(prefix) {
   const keys = new Map();
   for (const query = new URLSearchParams({ prefix }); ;) {
-    const page = await call("GET", `/v1/kv?${query}`);
+    const response = await request("GET", `/v1/kv?${query}`);
+    const page = await response.json();
     for (const item of page.items) keys.set(...decode(item));
-    if (!page.more) return [page.revision, keys];
+    if (!page.more) return [response.headers.get("RaftStore-Cluster"), page.revision, keys];
     query.set("cursor", page.cursor);
   }
 }
 
 /** Yields the messages of one connection, which begins after a revision. The timeout ends it even if the node is frozen. */
-async function* watch(prefix, after) {
+async function* watch(prefix, after, cluster) {
   const query = new URLSearchParams({ prefix, from_revision: after + 1 });
-  const stream = await request("GET", `/v1/watch?${query}`, { timeout: 30_000 });
+  const stream = await request("GET", `/v1/watch?${query}`, { headers: cluster && { "RaftStore-Cluster": cluster }, timeout: 5000 });
   let rest = "";
   for await (const text of stream.body.pipeThrough(new TextDecoderStream())) {
     const lines = (rest + text).split("\n");
@@ -40,16 +41,16 @@ async function* watch(prefix, after) {
 
 /**
  * Yields the keys of a prefix as a Map, now and after each change. It waits through outages.
- * If the store has compacted changes that were missed, it reads the keys again.
+ * If the store has compacted changes that were missed, or is another cluster now, it reads the keys again.
  */
 async function* follow(prefix) {
-  for (let revision = null, keys; ;) {
+  for (let revision = null, cluster, keys; ;) {
     try {
       if (revision === null) {
-        [revision, keys] = await readAll(prefix);
+        [cluster, revision, keys] = await readAll(prefix);
         yield keys;
       }
-      for await (const message of watch(prefix, revision)) {
+      for await (const message of watch(prefix, revision, cluster)) {
         if (message.resume) {
           revision = null;
           break;
@@ -63,8 +64,9 @@ async function* follow(prefix) {
         if (message.events) yield keys;
       }
     } catch (error) {
-      if (error.code === "compacted") revision = null;
+      if (["compacted", "wrong-cluster"].includes(error.code)) revision = null;
       else if (error instanceof Refused) throw error;
+      else if (error.name !== "TimeoutError") console.error("retrying:", error.cause ?? error);
     }
   }
 }

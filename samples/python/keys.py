@@ -1,5 +1,7 @@
 """Puts, gets, swaps and watches a key, or follows a prefix. Run: python3 keys.py [PREFIX]"""
 
+from __future__ import annotations
+
 import base64
 import http.client
 import json
@@ -68,8 +70,8 @@ def decode(item: Json) -> tuple[str, bytes]:
     return base64.b64decode(item["key"]).decode(errors="surrogateescape"), base64.b64decode(item.get("value", ""))
 
 
-def read_all(prefix: str) -> tuple[int, Keys]:
-    """Returns a revision, and the keys of a prefix at that revision."""
+def read_all(prefix: str) -> tuple[str, int, Keys]:
+    """Returns the cluster's id, a revision, and the keys of a prefix at that revision."""
     keys: Keys = {}
     query = {"prefix": prefix}
     while True:
@@ -77,29 +79,29 @@ def read_all(prefix: str) -> tuple[int, Keys]:
             page = json.load(response)
         keys.update(map(decode, page["items"]))
         if not page.get("more"):
-            return page["revision"], keys
+            return response.headers["RaftStore-Cluster"], page["revision"], keys
         query["cursor"] = page["cursor"]
 
 
-def watch(prefix: str, after: int) -> Iterator[Json]:
+def watch(prefix: str, after: int, cluster: str | None = None) -> Iterator[Json]:
     """Yields the messages of one connection, which begins after a revision."""
     query = urllib.parse.urlencode({"prefix": prefix, "from_revision": after + 1, "progress": "1s"})
-    with request("GET", f"/v1/watch?{query}") as stream:
+    with request("GET", f"/v1/watch?{query}", headers={"RaftStore-Cluster": cluster} if cluster else None) as stream:
         yield from (json.loads(line[5:]) for line in stream if line.startswith(b"data:") and line.endswith(b"\n"))
 
 
 def follow(prefix: str) -> Iterator[Keys]:
     """Yields the keys of a prefix as a dict, now and after each change. It waits through outages.
 
-    If the store has compacted changes that were missed, it reads the keys again.
+    If the store has compacted changes that were missed, or is another cluster now, it reads the keys again.
     """
     revision = None
     while True:
         try:
             if revision is None:
-                revision, keys = read_all(prefix)
+                cluster, revision, keys = read_all(prefix)
                 yield keys
-            for message in watch(prefix, revision):
+            for message in watch(prefix, revision, cluster):
                 if "resume" in message:
                     revision = None
                     break
@@ -113,11 +115,11 @@ def follow(prefix: str) -> Iterator[Keys]:
                 if message.get("events"):
                     yield keys
         except Refused as error:
-            if error.code != "compacted":
+            if error.code not in ("compacted", "wrong-cluster"):
                 raise
             revision = None
-        except (OSError, http.client.HTTPException):
-            pass
+        except (OSError, http.client.HTTPException) as error:
+            print("retrying:", error, file=sys.stderr)
 
 
 def show(keys: Keys) -> str:

@@ -107,6 +107,13 @@ public sealed class ExampleTests
 
         await node.Http.DeleteAsync("app/b");
         await follower.PrintsAsync("keys: app/c=3");
+
+        // A new cluster at the same address begins with lower revisions.
+        node.Kill();
+        node.DataPath += "-new";
+        node.Start();
+        await cluster.PutAsync(node, "app/d", "4");
+        await follower.PrintsAsync("keys: app/d=4");
     }
 
     /// <summary>
