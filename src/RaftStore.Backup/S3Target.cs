@@ -2,8 +2,6 @@ using System.Buffers;
 using System.Net;
 using System.Security.Cryptography;
 using Amazon.Runtime;
-using Amazon.Runtime.Credentials;
-using Amazon.RuntimeDependencies;
 using Amazon.S3;
 using Amazon.S3.Model;
 
@@ -155,29 +153,8 @@ public sealed class S3Target : BackupTarget
         // Uploads have Content-MD5 instead.
         config.RequestChecksumCalculation = RequestChecksumCalculation.WHEN_REQUIRED;
         config.ResponseChecksumValidation = ResponseChecksumValidation.WHEN_REQUIRED;
-        if (WebIdentityCredentials.Find(_aws) is { } identity)
-        {
-            return new AmazonS3Client(identity, config);
-        }
-
-        // The client gets no fixed credentials, so that it looks them up for each request and notices rotated ones.
-        RequireCredentials(config);
-        return new AmazonS3Client(config);
-    }
-
-    private static void RequireCredentials(AmazonS3Config config)
-    {
-        try
-        {
-            _ = DefaultAWSCredentialsIdentityResolver.GetCredentials(config);
-        }
-        catch (AmazonClientException failure) when (failure is not MissingRuntimeDependencyException)
-        {
-            throw new AmazonClientException(
-                "no credentials were found. Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_ROLE_ARN and "
-                    + "AWS_WEB_IDENTITY_TOKEN_FILE"
-            );
-        }
+        AWSCredentials? identity = WebIdentityCredentials.Find(_aws);
+        return new AmazonS3Client(identity ?? new DefaultCredentials(config), config);
     }
 
     private IEnumerable<ListObjectsV2Response> Pages(string start, string? after)

@@ -5,7 +5,7 @@ namespace RaftStore.EndToEnd.Tests;
 public sealed class BackupCredentialTests
 {
     [Fact]
-    public async Task CredentialsFile_IsRotatedUnderARunningNode_SignsLaterRequests()
+    public async Task CredentialsFile_IsRotatedUnderARunningNode_SignsLaterRequestsAndIsNeverQuoted()
     {
         using ScriptedServer s3 = new(Reply.Empty(403));
         using LoopbackCluster cluster = new(
@@ -31,6 +31,15 @@ public sealed class BackupCredentialTests
         await WriteAsync("NEWKEY");
 
         await SignsAsync("NEWKEY");
+
+        await File.WriteAllTextAsync(file, "[default]\naws_secret_access_key: TOPSECRET\n");
+        string status = "";
+        await cluster.HoldsAsync("the status names the malformed file", async () =>
+            (status = (await cluster.Nodes[0].Http.SendJsonAsync(HttpMethod.Get, "/v1/status", null)).Body).Contains(
+                "credentials file"
+            )
+        );
+        Assert.DoesNotContain("TOPSECRET", status + cluster.Nodes[0].Output);
 
         Task WriteAsync(string key) =>
             File.WriteAllTextAsync(file, $"[default]\naws_access_key_id={key}\naws_secret_access_key=secret\n");
