@@ -36,6 +36,11 @@ internal static class CompactCommand
         {
             Moment moment = MomentOption.Parse(revision.Name, revision.GetValue(session));
             string? only = prefix.GetValue(session);
+            if (only is not null && moment.Revision == 0)
+            {
+                throw new UsageException("revision 0 would erase nothing; for all history up to now, write 0s");
+            }
+
             KeyRange range = KeyRange.Prefix(session.PrefixBytes(only ?? ""));
             string[] spared = only is null ? await RetentionCommand.PrefixesAsync(session, cancellationToken) : [];
             string rest = string.Concat(

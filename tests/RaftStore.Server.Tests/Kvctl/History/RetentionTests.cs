@@ -195,6 +195,7 @@ public sealed class RetentionTests : IAsyncLifetime
         await OkAsync("put config/db new");
         await OkAsync("compact 5");
 
+        (await RunAsync("compact 0 --prefix config/db")).AssertReports(2, "write 0s");
         Assert.Contains("nothing was erased", await OkAsync("compact 0s --prefix config/typo"));
         Assert.Contains("config/web", await OkAsync("diff config/ --from 2"));
         Assert.Contains("no history before revision 5", await OkAsync("compact 0s --prefix config/db"));
