@@ -1,5 +1,5 @@
 // Puts, gets, swaps and watches a key, or follows a prefix. Run: node keys.mjs [PREFIX]
-import { call, Refused, request } from "./store.mjs";
+import { call, nextNode, Refused, request } from "./store.mjs";
 
 /** Writes the value only if the key has not changed since the read that returned the ETag. */
 async function swap(key, etag, value) {
@@ -27,16 +27,18 @@ async function readAll(prefix) {
   }
 }
 
-/** Yields the messages of one connection, which begins after a revision. The timeout ends it even if the node is frozen. */
+/** Yields the messages of one connection, which begins after a revision. */
 async function* watch(prefix, after, cluster) {
-  const query = new URLSearchParams({ prefix, from_revision: after + 1 });
-  const stream = await request("GET", `/v1/watch?${query}`, { headers: cluster && { "RaftStore-Cluster": cluster }, timeout: 5000 });
+  const query = new URLSearchParams({ prefix, from_revision: after + 1, progress: "1s" });
+  const stream = await request("GET", `/v1/watch?${query}`, { headers: cluster && { "RaftStore-Cluster": cluster } });
   let rest = "";
   for await (const text of stream.body.pipeThrough(new TextDecoderStream())) {
     const lines = (rest + text).split("\n");
     rest = lines.pop();
     yield* lines.filter((line) => line.startsWith("data:")).map((line) => JSON.parse(line.slice(5)));
   }
+  nextNode(); // this one may be cut off from the others
+  throw new Error("the node ended the watch");
 }
 
 /**
@@ -66,7 +68,7 @@ async function* follow(prefix) {
     } catch (error) {
       if (["compacted", "wrong-cluster"].includes(error.code)) revision = null;
       else if (error instanceof Refused) throw error;
-      else if (error.name !== "TimeoutError") console.error("retrying:", error.cause ?? error);
+      else console.error("retrying:", error.message);
     }
   }
 }

@@ -13,6 +13,20 @@ export class Refused extends Error {
   }
 }
 
+/** Like `fetch`, but fails if no byte arrives for `timeout` milliseconds. A long response may take longer. */
+async function fetchUnlessSilent(url, options, timeout) {
+  const silence = new AbortController();
+  const timer = setTimeout(() => silence.abort(new Error(`${url} is silent`)), timeout).unref();
+  const response = await fetch(url, { ...options, signal: silence.signal });
+  const watchdog = new TransformStream({
+    transform(chunk, output) {
+      timer.refresh();
+      output.enqueue(chunk);
+    },
+  });
+  return new Response(response.body?.pipeThrough(watchdog), response);
+}
+
 /** Sends a request, and retries on other nodes. The idempotency key makes a retried write take effect once. */
 export async function request(method, path, { body, headers, timeout = 3000 } = {}) {
   headers = { "Content-Type": "application/json", ...headers };
@@ -22,7 +36,7 @@ export async function request(method, path, { body, headers, timeout = 3000 } = 
   for (let attempt = 0; attempt < 10; attempt++) {
     const node = current;
     try {
-      const response = await fetch(nodes[node] + path, { method, body, headers, signal: AbortSignal.timeout(timeout) });
+      const response = await fetchUnlessSilent(nodes[node] + path, { method, body, headers }, timeout);
       if (response.ok) return response;
       failure = new Refused(await response.json());
       if (![429, 500, 503, 504].includes(response.status)) throw failure;
@@ -33,8 +47,13 @@ export async function request(method, path, { body, headers, timeout = 3000 } = 
     current = (node + 1) % nodes.length;
     await sleep(300);
   }
-  throw new Error(`${method} ${path} failed, and a write may have been applied`, { cause: failure });
+  throw new Error(`${method} ${path} failed${method === "GET" ? "" : ", but may have been applied"}: ${failure.cause ?? failure}`, { cause: failure });
 }
 
 /** Like `request`, for a response in JSON. */
 export const call = async (...args) => (await request(...args)).json();
+
+/** Makes the next request begin with another node. */
+export function nextNode() {
+  current = (current + 1) % nodes.length;
+}

@@ -44,14 +44,15 @@ def request(method: str, path: str, body: str | None = None, headers: dict[str, 
         try:
             return OPENER.open(urllib.request.Request(node + path, body.encode() if body else None, headers, method=method), timeout=3)
         except urllib.error.HTTPError as error:
-            failure = Refused(json.load(error))
-            if error.code not in (429, 500, 503, 504):
+            is_from_proxy = error.headers.get_content_type() != "application/problem+json"
+            failure = error if is_from_proxy else Refused(json.load(error))
+            if not is_from_proxy and error.code not in (429, 500, 503, 504):
                 raise failure from None
         except (OSError, http.client.HTTPException) as error:
             failure = error
         NODES[:] = sorted(NODES, key=lambda other: other == node)  # try this node last
         time.sleep(0.3)
-    raise ConnectionError(f"{method} {path} failed, and a write may have been applied: {failure}")
+    raise ConnectionError(f"{method} {path} failed{'' if method == 'GET' else ', but may have been applied'}: {failure}")
 
 
 def swap(key: str, etag: str, value: str) -> bool:
@@ -114,6 +115,9 @@ def follow(prefix: str) -> Iterator[Keys]:
                 revision = max(revision, message.get("revision", 0))
                 if message.get("events"):
                     yield keys
+            else:  # the node ended the watch, so it may be cut off from the others
+                NODES.append(NODES.pop(0))
+                raise ConnectionError("the node ended the watch")
         except Refused as error:
             if error.code not in ("compacted", "wrong-cluster"):
                 raise

@@ -36,8 +36,9 @@ def request(method, path, body=None, headers=None):
         try:
             return OPENER.open(urllib.request.Request(node + path, body and body.encode(), headers, method=method), timeout=3)
         except urllib.error.HTTPError as error:
-            failure = Refused(json.load(error))
-            if error.code not in (429, 500, 503, 504):
+            is_from_proxy = error.headers.get_content_type() != "application/problem+json"
+            failure = error if is_from_proxy else Refused(json.load(error))
+            if not is_from_proxy and error.code not in (429, 500, 503, 504):
                 raise failure from None
         except (OSError, http.client.HTTPException) as error:
             failure = error

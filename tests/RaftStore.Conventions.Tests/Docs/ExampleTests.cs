@@ -116,6 +116,34 @@ public sealed class ExampleTests
         await follower.PrintsAsync("keys: app/d=4");
     }
 
+    [Theory]
+    [Trait("Category", "Extended")]
+    [InlineData("python3")]
+    [InlineData("node")]
+    public async Task Follow_ItsNodeIsCutOff_ContinuesOnAnother(string tool)
+    {
+        Requires.Programs(tool);
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(3, "--enable-fault-injection");
+        await cluster.PutAsync(cluster.Nodes[0], "app/a", "1");
+        using ServerProcess follower = ServerProcess.StartProgram([
+            "env",
+            $"KVCTL_ENDPOINTS={string.Join(',', cluster.Nodes.Select(node => node.ClientAddress))}",
+            .. await CommandAsync(tool, "keys", cluster.Directory),
+            "app/",
+        ]);
+        await follower.PrintsAsync("keys: app/a=1");
+
+        await SendAsync(
+            cluster.Nodes[0].Http,
+            HttpMethod.Post,
+            "/v1/faults",
+            """{"to":["n2","n3"],"from":["n2","n3"],"drop":true}"""
+        );
+        await cluster.PutAsync(cluster.Nodes[1], "app/a", "2");
+
+        await follower.PrintsAsync("keys: app/a=2");
+    }
+
     /// <summary>
     /// The command that runs an example. Go's are built first, because killing <c>go run</c> would leave its child
     /// running.
