@@ -115,7 +115,6 @@ public sealed class PackageTests
             "tool",
             "install",
             "RaftStore.Kvctl",
-            "--prerelease",
             "--tool-path=tools",
             $"--source={Workspace.Feed}"
         );
