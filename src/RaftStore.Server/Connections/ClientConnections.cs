@@ -207,6 +207,7 @@ internal sealed class ClientConnections
             connection.Features.GetRequiredFeature<ConnectionLimiter.ConnectionSlot>().Dispose
         );
         connection.Features.Set(new LongRunningLimitMiddleware.StreamCount());
+        connection.Transport = new LingeringCloseReader(connection.Transport, Supervisor.Time, _node.Stopping);
         Http2FrameCountingReader.Attach(connection, _node.Budget.Shares.MaxStreams, _guard, _log);
         MeteredMemoryPool buffers = MeteredMemoryPool.Attach(connection);
         return CoalescingWriter.ServeAsync(connection, () => buffers.UnsentResponses, next);

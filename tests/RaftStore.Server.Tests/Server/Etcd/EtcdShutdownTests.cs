@@ -6,6 +6,7 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using RaftStore.Etcd;
+using RaftStore.Server.Connections;
 using RaftStore.Server.Tests.Support;
 
 namespace RaftStore.Server.Tests.Etcd;
@@ -82,6 +83,21 @@ public sealed class EtcdShutdownTests : IAsyncLifetime
         {
             Assert.Equal(StatusCode.Unavailable, (await Assert.ThrowsAsync<RpcException>(() => wait)).StatusCode);
         }
+    }
+
+    [Fact]
+    public async Task Connection_ClientKeepsItOpen_LingersBeforeItIsClosed()
+    {
+        using RawHttp2 client = new(_server.BaseAddress);
+        await client.SendAsync(new HttpRequestMessage(HttpMethod.Head, new Uri(_server.BaseAddress, "/readyz")));
+        await client.ReadUntilAsync(() => client.UnansweredStreams == 0);
+        await client.CancelAllAsync();
+        long stopped = TimeProvider.System.GetTimestamp();
+
+        Stop();
+        await client.ReadUntilAsync(() => false);
+
+        Assert.True(TimeProvider.System.GetElapsedTime(stopped) > LingeringCloseReader.MaxLinger * 0.9);
     }
 
     [Fact]
