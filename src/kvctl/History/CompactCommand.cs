@@ -52,13 +52,7 @@ internal static class CompactCommand
                 present;
             try
             {
-                // "Now" must not depend on this machine's clock, or the newest old values could survive.
-                target =
-                    Moment.TryParse(revision.GetValue(session), out Moment? typed) && typed.Age == TimeSpan.Zero
-                        ? (
-                            await session.Client.History.ResolveAsync(range, null, cancellationToken: cancellationToken)
-                        ).Revision
-                        : await MomentOption.ResolveAsync(session, range, moment, cancellationToken);
+                target = await MomentOption.ResolveAsync(session, range, moment, cancellationToken);
                 string loss = only is null
                     ? $"the history before revision {target}"
                     : $"the history of '{only}' before revision {target}, and with it every diff, revert and read of a wider prefix before then,";

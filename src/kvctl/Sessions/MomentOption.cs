@@ -16,7 +16,7 @@ internal sealed class MomentOption : Option<string?>
 
     /// <summary>
     /// Parses a moment. An age becomes a time by this machine's clock, because a node's clock may be the one that is
-    /// wrong.
+    /// wrong. An age of zero stays as it is, and means the current revision, whatever the clocks say.
     /// </summary>
     /// <param name="name">The name of the option or argument, for error messages.</param>
     /// <exception cref="UsageException">The text is not a moment, or is in the future.</exception>
@@ -34,11 +34,11 @@ internal sealed class MomentOption : Option<string?>
             );
         }
 
-        return moment.Fix(DateTimeOffset.UtcNow);
+        return moment.Age == TimeSpan.Zero ? moment : moment.Fix(DateTimeOffset.UtcNow);
     }
 
     /// <summary>
-    /// Finds the revision of a moment, and warns if the leader's clock is ahead. Only a time needs a request.
+    /// Finds the revision of a moment, and warns if the leader's clock is ahead. A revision needs no request.
     /// </summary>
     /// <param name="range">The keys for which the revision is needed.</param>
     /// <exception cref="RaftStoreException">The time is compacted or in doubt.</exception>
@@ -56,7 +56,7 @@ internal sealed class MomentOption : Option<string?>
 
         ResolvedMoment found = await session.Client.History.ResolveAsync(
             range,
-            moment,
+            moment.Age == TimeSpan.Zero ? null : moment,
             session.Consistency,
             cancellationToken
         );
