@@ -115,13 +115,18 @@ internal sealed class ClusterContext
             );
         }
 
+        LeaveOutRemovedNodes();
+        return true;
+    }
+
+    /// <summary>Marks the nodes that have exited because they were removed, so that nothing starts them again.</summary>
+    public void LeaveOutRemovedNodes()
+    {
         foreach (int node in Cluster.Nodes.Where(node => Cluster.Find(node) is null && Cluster.HasLeft(node)))
         {
             Cluster.Mark(node, "removed");
             PrintError($"n{node} was removed from the cluster, so it stays out.");
         }
-
-        return true;
     }
 
     /// <summary>

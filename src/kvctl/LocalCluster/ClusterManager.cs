@@ -73,6 +73,7 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
         Array.ForEach([.. _cluster.Nodes.OrderBy(node => !Directory.Exists(_cluster.Data(node)))], supervisor.Launch);
         await supervisor.WaitUntilReadyAsync(_cluster.Nodes);
         _cluster.MarkBootstrapped();
+        context.LeaveOutRemovedNodes();
         while (_cluster.Voters.Length < wanted)
         {
             await Membership.AddNodeAsync(isReadReplica: false);

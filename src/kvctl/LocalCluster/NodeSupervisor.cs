@@ -172,16 +172,14 @@ internal sealed class NodeSupervisor(ClusterContext context)
             {
                 if (_cluster.Find(node) is null)
                 {
-                    string tail = _cluster.Tail(node, lines: 5);
-                    bool isPortTaken =
-                        !_cluster.IsBootstrapped && tail.Contains("in use", StringComparison.OrdinalIgnoreCase);
+                    // A node that was removed while it was stopped learns that from the others, and exits.
+                    if (nodes.Length > 1 && _cluster.HasLeft(node))
+                    {
+                        continue;
+                    }
+
                     throw new ClusterException(
-                        $"{tail}n{node} did not start; its last lines are above, the rest is in {_cluster.Log(node)}"
-                            + (
-                                isPortTaken
-                                    ? $"\nIf another program has the port, choose others: {context.OnOtherPorts(context.Invocation)} up"
-                                    : ""
-                            )
+                        $"{_cluster.Tail(node, lines: 5)}n{node} did not start; its last lines are above, the rest is in {_cluster.Log(node)}"
                     );
                 }
 

@@ -91,7 +91,7 @@ internal sealed class SourceText
         {
             // The message ends with a position that counts from 0. After a misspelled literal it quotes the rest of the
             // file, which may hold secrets.
-            string reason = e.Message.Contains("invalid JSON literal")
+            string reason = Bytes[(int)reader.BytesConsumed..] is [(byte)'t' or (byte)'f' or (byte)'n', ..]
                 ? "expected true, false, null or a quoted string"
                 : e.Message.Split(" LineNumber:")[0].TrimEnd('.');
             throw Error($"line {e.LineNumber + 1}, column {e.BytePositionInLine + 1}", $"is not valid JSON: {reason}");

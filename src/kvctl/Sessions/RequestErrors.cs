@@ -153,7 +153,6 @@ internal static class RequestErrors
             { InnerException: HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } } => "",
             { InnerException: HttpRequestException { HttpRequestError: HttpRequestError.ResponseEnded } } =>
                 " If the cluster uses TLS, use https://. If it asks for client certificates, check --cert; the node's log says why it refuses one.",
-            { Status: 401, Detail: { } detail } when detail.StartsWith("The token is refused") => "",
             { Status: 401 } => " Use kvctl login NAME, or --user, --token-file or --cert.",
             { Status: null, Outcome: WriteOutcome.NotApplied } =>
                 " Is the cluster up, and are these its addresses (--endpoints)?",

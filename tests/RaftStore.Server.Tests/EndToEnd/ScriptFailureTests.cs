@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
+using RaftStore.Client;
 
 namespace RaftStore.EndToEnd.Tests;
 
@@ -77,6 +78,22 @@ public sealed class ScriptFailureTests : IAsyncLifetime
         // A stopped node has no faults to heal.
         Assert.Equal(0, (await RunAsync(_usedPort.Value, "kill", "3")).Code);
         Assert.Equal((0, "n1, n2: healed\n"), await RunAsync(_usedPort.Value, "heal"));
+    }
+
+    [Fact]
+    public async Task Up_StoppedNodeWasRemoved_GoesOnWithoutIt()
+    {
+        Assert.Equal(0, (await RunAsync(_basePort, "up")).Code);
+        Assert.Equal(0, (await RunAsync(_basePort, "stop", "3")).Code);
+        using (RaftStoreClient client = new(new() { Endpoints = [new Uri($"http://127.0.0.1:{_basePort + 1}")] }))
+        {
+            await client.Members.RemoveAsync("n3");
+        }
+
+        (int code, string output) = await RunAsync(_basePort, "up");
+
+        Assert.True(code == 0, output);
+        Assert.Contains("n3 was removed from the cluster, so it stays out.", output);
     }
 
     [Fact]

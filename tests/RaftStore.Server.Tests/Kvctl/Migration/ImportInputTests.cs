@@ -16,6 +16,8 @@ public sealed class ImportInputTests
         "{\"a\":tru,\"password\":1}",
         "is not valid JSON: expected true, false, null or a quoted string\n"
     )]
+    [InlineData("json", "{\"a\": [1, /* b */\n nul, \"password\"]}", "null or a quoted string\n")]
+    [InlineData("json", "{\"a\": 1, \"b\": fast, \"password\": 1}", "null or a quoted string\n")]
     [InlineData("json", "", "standard input is empty")]
     [InlineData("json", " []", "line 1, column 2 of standard input is not a JSON object")]
     [InlineData("json", "{\"a\":{\"b\":1},\n\"A:B\":2}", "line 2, column 7 of standard input sets 'A:B' a second time")]
