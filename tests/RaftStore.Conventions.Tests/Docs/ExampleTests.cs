@@ -88,7 +88,7 @@ public sealed class ExampleTests
 
         // This outage is longer than the retries of one request.
         node.Kill();
-        await DropConnectionsAsync(node.ClientPort, count: 12);
+        await FailRequestsAsync(node.ClientPort, count: 12);
         node.Start();
         await cluster.AllReadyAsync();
         await cluster.PutAsync(node, "app/b", "2");
@@ -172,13 +172,20 @@ public sealed class ExampleTests
         return [program];
     }
 
-    private static async Task DropConnectionsAsync(int port, int count)
+    /// <summary>Drops every other connection, and answers the rest with a proxy's error page.</summary>
+    private static async Task FailRequestsAsync(int port, int count)
     {
         using TcpListener listener = new(IPAddress.Loopback, port);
         listener.Start();
         for (int i = 0; i < count; i++)
         {
             using Socket connection = await listener.AcceptSocketAsync().WaitAsync(TimeSpan.FromMinutes(2));
+            if (i % 2 == 0 && await connection.ReceiveAsync(new byte[4096]) > 0)
+            {
+                await connection.SendAsync(
+                    "HTTP/1.1 502 Bad Gateway\r\nContent-Type: text/html\r\nConnection: close\r\n\r\n<h1>502</h1>"u8.ToArray()
+                );
+            }
         }
     }
 
