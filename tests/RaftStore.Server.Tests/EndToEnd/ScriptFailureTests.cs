@@ -85,7 +85,7 @@ public sealed class ScriptFailureTests : IAsyncLifetime
     {
         Assert.Equal(0, (await RunAsync(_basePort, "up")).Code);
         Assert.Equal(0, (await RunAsync(_basePort, "stop", "3")).Code);
-        using (RaftStoreClient client = new(new() { Endpoints = [new Uri($"http://127.0.0.1:{_basePort + 1}")] }))
+        using (RaftStoreClient client = new($"http://127.0.0.1:{_basePort + 1}"))
         {
             await client.Members.RemoveAsync("n3");
         }
