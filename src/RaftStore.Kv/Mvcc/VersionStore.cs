@@ -105,6 +105,16 @@ internal sealed class VersionStore : IDisposable
     /// <summary>The version created by the event at this position.</summary>
     internal KeyVersion EventAt(long position) => this[Events[position]];
 
+    /// <summary>Prefetches what a deletion a few events ahead has deleted, for a scan of the shared log.</summary>
+    internal void PrefetchDeletedAfter(long position)
+    {
+        const int Ahead = 8;
+        if (position + Ahead < Events.End && EventAt(position + Ahead) is { IsTombstone: true } tombstone)
+        {
+            _arena.Prefetch(tombstone.DeletedAddress);
+        }
+    }
+
     /// <summary>The id of the version at an address, without decoding the rest.</summary>
     internal ChangeId IdAt(long address) => KeyVersion.IdAt(_arena, address);
 

@@ -507,6 +507,7 @@ internal sealed class KvState
             OldestPosition++;
             if (oldest.IsTombstone)
             {
+                Versions.PrefetchDeletedAfter(OldestPosition);
                 DroppedDeletions.Add(oldest.Key, oldest.ModRevision);
             }
 

@@ -66,6 +66,7 @@ internal sealed class DroppedDeletionTable : StateTable
 /// <summary>Holds one record with an i64 for each cell, row by row. It is empty until a cell is set.</summary>
 internal sealed class DroppedDeletionView(long[] revisions) : TableView
 {
+    /// <summary>A power of two, because dividing 128 bits is slow.</summary>
     private const int CellsPerRow = 32;
 
     internal static readonly DroppedDeletionView Empty = new([]);
@@ -88,7 +89,7 @@ internal sealed class DroppedDeletionView(long[] revisions) : TableView
     internal long Floor => revisions.Length > 0 ? revisions.Min() : 0;
 
     internal static int CellOf(int row, ReadOnlySpan<byte> prefix) =>
-        (row * CellsPerRow) + (int)(Hash128.Of(prefix) % CellsPerRow);
+        (row * CellsPerRow) + (int)(Hash128.Of(prefix) & (CellsPerRow - 1));
 
     /// <summary>False only if history has certainly dropped no deletion in the range after the revision.</summary>
     internal bool MayHaveAny(KvRange range, long after)
