@@ -42,7 +42,7 @@ public sealed class CostTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public async Task Writes_AsLargeAsTheDefaultsAllow_HoldUpOthersForAtMostTwoSecondsOfCpu()
+    public async Task Writes_AsLargeAsTheDefaultsAllow_HoldUpOthersForLessThanHalfOfAFill()
     {
         const int Lease = 7;
         int cost = Kv.KvLimits.Default.MaxRequestCost;
@@ -56,7 +56,8 @@ public sealed class CostTests(ITestOutputHelper output)
         await FillAsync("l/", cost / 3, Lease);
         await Assert.ThrowsAsync<Grpc.Core.RpcException>(() => FillAsync("more/", count: 1, Lease));
         await BlockAsync("revoke", () => root.CallAsync(EtcdMethods.LeaseRevoke, new() { Id = Lease }));
-        await FillAsync("d/", cost / 2, lease: 0);
+        double fillMs = await cluster.CpuMsOfAsync(() => FillAsync("d/", cost / 2, lease: 0));
+        output.WriteLine($"fill: {fillMs:F0} ms");
         await BlockAsync("delete", () => root.JsonAsync(HttpMethod.Delete, "/v1/kv?prefix=d/"));
         long empty = await RevisionAsync();
         await FillAsync("r/", reverted, lease: 0);
@@ -64,7 +65,7 @@ public sealed class CostTests(ITestOutputHelper output)
         await BlockAsync("revert to nothing", () => RevertAsync(empty));
         await BlockAsync("revert to all", () => RevertAsync(full));
 
-        Assert.All(blockedMs, write => Assert.InRange(write.Value, 0, 2000));
+        Assert.All(blockedMs, write => Assert.InRange(write.Value, 0, fillMs / 2));
 
         async Task BlockAsync(string name, Func<Task> send)
         {
@@ -91,17 +92,20 @@ public sealed class CostTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public async Task Writes_OnAMillionMostlyDeletedKeys_HoldUpOthersForAtMostTwoSecondsOfCpu()
+    public async Task Writes_OnAMillionMostlyDeletedKeys_HoldUpOthersForLessThanHalfOfTheFill()
     {
         const int Keys = 1_000_000,
             Gap = 4000;
         using MeteredCluster cluster = new(Kv.KvLimits.Default.MaxRequestCost, maxMemory: "4GiB");
         await cluster.StartAsync();
         AccountClient root = cluster.Root;
-        await root.WriteAsync(
-            Enumerable.Range(0, Keys).Select(key => Operations.Put($"t/{key:D7}", new byte[16])),
-            bytesEach: 64
+        double fillMs = await cluster.CpuMsOfAsync(() =>
+            root.WriteAsync(
+                Enumerable.Range(0, Keys).Select(key => Operations.Put($"t/{key:D7}", new byte[16])),
+                bytesEach: 64
+            )
         );
+        output.WriteLine($"fill: {fillMs:F0} ms");
         long filled = (await root.CallAsync(EtcdMethods.Range, new RangeRequest { Key = Key(0) })).Header!.Revision;
         Compare compare = new()
         {
@@ -141,7 +145,7 @@ public sealed class CostTests(ITestOutputHelper output)
             (string? refusal, double blockingMs) = await cluster.BlockAsync(send);
             output.WriteLine($"{name}: {blockingMs:F0} ms. {refusal}");
             bool isAsExpected = isAccepted ? refusal is null : refusal?.Contains("requestCostMax") == true;
-            if (!isAsExpected || blockingMs > 2000)
+            if (!isAsExpected || blockingMs > fillMs / 2)
             {
                 failures.Add(name);
             }

@@ -84,6 +84,14 @@ internal sealed class MeteredCluster(int costLimit, string maxMemory = "256MiB")
         return (await work, blockingMs);
     }
 
+    /// <summary>The CPU time that the busier node spends on some work.</summary>
+    public async Task<double> CpuMsOfAsync(Func<Task> work)
+    {
+        double[] before = Cpu();
+        await work();
+        return CpuSince(before);
+    }
+
     public void Dispose()
     {
         Array.ForEach([.. _roots, .. _tenants], client => client.Dispose());
