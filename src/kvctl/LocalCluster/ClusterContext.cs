@@ -119,7 +119,7 @@ internal sealed class ClusterContext
         return true;
     }
 
-    /// <summary>Marks the nodes that have exited because they were removed, so that nothing starts them again.</summary>
+    /// <summary>Marks the nodes that have exited because they were removed, so that they stay out.</summary>
     public void LeaveOutRemovedNodes()
     {
         foreach (int node in Cluster.Nodes.Where(node => Cluster.Find(node) is null && Cluster.HasLeft(node)))
