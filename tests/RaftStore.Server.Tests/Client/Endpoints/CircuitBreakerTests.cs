@@ -47,6 +47,7 @@ public sealed class CircuitBreakerTests
     {
         string[] elected = ["RaftStore-Leader: n2", "RaftStore-Term: 2"];
         ScriptedServer? first = null;
+        int puts = 0;
         using ScriptedServer other = new(_ => Written)
         {
             Probe = Reply.Empty(200, "RaftStore-Node: n2", "RaftStore-Leader: n1", "RaftStore-Term: 1"),
@@ -71,7 +72,11 @@ public sealed class CircuitBreakerTests
                 _ => Reply.Empty(200, ["RaftStore-Node: n1", .. elected]),
             };
             other.Probe = Reply.Empty(200, ["RaftStore-Node: n2", .. elected]);
-            return Reply.Silence;
+
+            // If the new leader answers its probe late, the put comes here again. A follower of that leader responds.
+            return Interlocked.Increment(ref puts) > 1 && fault == "forwarded to the former leader"
+                ? Reply.Problem(503, "overloaded", "not-applied", ["RaftStore-Node: n1", .. elected])
+                : Reply.Silence;
         });
         await using RaftStoreClient client = Clients.Default([stuck.Endpoint, other.Endpoint]);
 
