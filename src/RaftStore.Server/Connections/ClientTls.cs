@@ -68,7 +68,7 @@ internal sealed class ClientTls(TlsFiles files, LocalNode node, ServerSettings s
     private async Task ServeAsync(ConnectionContext connection, ConnectionDelegate next)
     {
         ClientPipeReader input = InputOf(connection);
-        input.Handshake = _handshakes.Begin();
+        input.Handshake = _handshakes.Begin(connection.Features.GetRequiredFeature<ConnectionLimiter.ConnectionSlot>());
         try
         {
             await next(connection);

@@ -39,7 +39,12 @@ internal sealed class HandshakeQueue(int maxThreads, TimeProvider time) : IThrea
     private int _threads;
 
     /// <summary>Begins a handshake, which ranks behind all earlier ones.</summary>
-    public Handshake Begin() => new(this, Interlocked.Increment(ref _handshakes), time);
+    /// <param name="slot">
+    /// The connection counts as busy while a step waits. Otherwise newer connections would evict it as idle, and at the
+    /// limit of connections no handshake might end.
+    /// </param>
+    public Handshake Begin(ConnectionLimiter.ConnectionSlot slot) =>
+        new(this, Interlocked.Increment(ref _handshakes), slot, time);
 
     /// <inheritdoc/>
     void IThreadPoolWorkItem.Execute()
@@ -79,7 +84,12 @@ internal sealed class HandshakeQueue(int maxThreads, TimeProvider time) : IThrea
     }
 
     /// <summary>One connection's handshake. Await it before each step.</summary>
-    internal sealed class Handshake(HandshakeQueue queue, long rank, TimeProvider time) : ICriticalNotifyCompletion
+    internal sealed class Handshake(
+        HandshakeQueue queue,
+        long rank,
+        ConnectionLimiter.ConnectionSlot slot,
+        TimeProvider time
+    ) : ICriticalNotifyCompletion
     {
         private long _queuedAt;
 
@@ -95,6 +105,7 @@ internal sealed class HandshakeQueue(int maxThreads, TimeProvider time) : IThrea
         /// </exception>
         public void GetResult()
         {
+            slot.CountRequests(-1);
             if (time.GetElapsedTime(_queuedAt) > MaxWait)
             {
                 throw new OperationCanceledException("Too many TLS handshakes are waiting.");
@@ -107,6 +118,7 @@ internal sealed class HandshakeQueue(int maxThreads, TimeProvider time) : IThrea
         /// <inheritdoc/>
         public void UnsafeOnCompleted(Action continuation)
         {
+            slot.CountRequests(1);
             _queuedAt = time.GetTimestamp();
             queue.Enqueue(continuation, rank);
         }

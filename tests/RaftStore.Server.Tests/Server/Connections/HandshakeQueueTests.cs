@@ -1,4 +1,7 @@
 using System.Collections.Concurrent;
+using System.Net;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 using RaftStore.Server.Connections;
 
@@ -7,6 +10,7 @@ namespace RaftStore.Server.Tests.Connections;
 public sealed class HandshakeQueueTests
 {
     private readonly FakeTimeProvider _time = new();
+    private readonly ConnectionLimiter _limiter = new(NullLogger.Instance, () => (100, "connection-limit"));
     private readonly HandshakeQueue _queue;
 
     public HandshakeQueueTests() => _queue = new(maxThreads: 1, _time);
@@ -14,7 +18,7 @@ public sealed class HandshakeQueueTests
     [Fact]
     public async Task Steps_OfManyHandshakes_RunOldestHandshakeFirst()
     {
-        HandshakeQueue.Handshake[] handshakes = [.. Enumerable.Range(0, 50).Select(_ => _queue.Begin())];
+        HandshakeQueue.Handshake[] handshakes = [.. Enumerable.Range(0, 50).Select(_ => _queue.Begin(Connect()))];
         ConcurrentQueue<int> steps = [];
 
         Task[] running = await WhileBusyAsync(() =>
@@ -49,12 +53,31 @@ public sealed class HandshakeQueueTests
         await timely.WaitAsync(Eventually.Deadline);
     }
 
+    [Fact]
+    public async Task Connection_WhoseStepWaits_IsBusyUntilItsTurn()
+    {
+        ConnectionLimiter.ConnectionSlot slot = Connect();
+        HandshakeQueue.Handshake handshake = _queue.Begin(slot);
+        Assert.False(slot.IsBusy);
+
+        (Task step, bool wasBusy) = await WhileBusyAsync(() => (WaitAsync(), slot.IsBusy));
+        await step.WaitAsync(Eventually.Deadline);
+
+        Assert.True(wasBusy);
+        Assert.False(slot.IsBusy);
+
+        async Task WaitAsync() => await handshake;
+    }
+
+    private ConnectionLimiter.ConnectionSlot Connect() =>
+        _limiter.TryAcquire(new DefaultConnectionContext(), IPAddress.Loopback)!;
+
     /// <summary>Runs an action as a step, so that all steps that it starts must wait for it.</summary>
     private Task<T> WhileBusyAsync<T>(Func<T> action) => StepAsync(action).WaitAsync(Eventually.Deadline);
 
     private async Task<T> StepAsync<T>(Func<T> step)
     {
-        await _queue.Begin();
+        await _queue.Begin(Connect());
         return step();
     }
 }
