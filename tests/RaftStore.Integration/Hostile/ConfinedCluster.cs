@@ -28,11 +28,11 @@ internal sealed class ConfinedCluster : ILauncher, IDisposable
     private string? _rootToken;
 
     /// <param name="limitMiB">The memory of each cgroup. A node takes three quarters of it as its budget.</param>
-    public ConfinedCluster(int size = 3, long limitMiB = 512)
+    public ConfinedCluster(int size = 3, long limitMiB = 512, params string[] flags)
     {
         _tlsPorts = [.. Enumerable.Range(0, size).Select(_ => Ports.Next())];
         _limitBytes = limitMiB << 20;
-        Cluster = new LoopbackCluster(this, size);
+        Cluster = new LoopbackCluster(this, size, flags);
     }
 
     public int Size => _tlsPorts.Length;

@@ -8,7 +8,7 @@ namespace RaftStore.Integration.Hostile;
 
 /// <summary>
 /// Three nodes with half a core each. For <c>COSTLY_SECONDS</c> (300), one account repeats its costliest writes through
-/// all of them.
+/// all of them. Another account may wait for 5 s, or on a slow machine for twice as long as one revert takes alone.
 /// </summary>
 public sealed class HalfCoreTests(ITestOutputHelper output)
 {
@@ -20,17 +20,19 @@ public sealed class HalfCoreTests(ITestOutputHelper output)
     [Fact]
     public async Task CostliestWrites_RepeatedByOneAccount_LeaveAnothersLeaseAndPutsAlone()
     {
-        using ConfinedCluster nodes = new(limitMiB: 2048);
+        using ConfinedCluster nodes = new(size: 3, limitMiB: 2048, "--request-timeout", "30s");
         await nodes.StartAsync();
         HostileAccount account = new("greedy", await nodes.AddUserAsync("greedy", Attacks.Prefix), IPAddress.Loopback);
-        using (AccountClient filling = nodes.Connect(0, account.Token))
-        {
-            await FillAsync(filling, Compared, lease: 0);
-        }
+        using AccountClient root = nodes.ConnectAsRoot();
+        await FillAsync(root, Compared, lease: 0);
 
         string token = await nodes.AddUserAsync(ModestClient.Name, ModestClient.Prefix);
         nodes.Groups.ToList().ForEach(group => group.LimitCpu(millicores: 500));
-        ModestClient modest = new(nodes, token, Stopwatch.StartNew(), ttlSeconds: 5);
+        TimeSpan revertTime = await TimeRevertAsync(root);
+        ModestClient modest = new(nodes, token, Stopwatch.StartNew(), ttlSeconds: 5)
+        {
+            Patience = TimeSpan.FromSeconds(Math.Max(5, 2 * revertTime.TotalSeconds)),
+        };
         await modest.LockAsync();
         using CancellationTokenSource over = new(TimeSpan.FromSeconds(Knobs.Number("COSTLY_SECONDS") ?? 300));
         HostileAccount[] kinds = [.. new[] { "transactions", "reverts", "revocations" }.Select(Tally)];
@@ -42,8 +44,9 @@ public sealed class HalfCoreTests(ITestOutputHelper output)
             .. Enumerable.Range(0, nodes.Size).Select(node => RunAsync(kinds[2], node, RevokeAsync)),
         ]);
 
+        output.WriteLine($"One revert alone took {revertTime.TotalMilliseconds:F0} ms.");
         output.WriteLine($"{string.Join<HostileAccount>('\n', kinds)}\nThe modest client: {modest}");
-        Assert.Empty(modest.Errors);
+        Assert.True(modest.Errors.IsEmpty, $"{string.Join('\n', modest.Errors.Take(20))}\n{nodes.Cluster.Logs}");
         Assert.All(kinds, kind => Assert.True(kind.Outcomes.ContainsKey("ok"), $"These never got through: {kind}"));
 
         HostileAccount Tally(string kind) => new(kind, account.Token, account.Address);
@@ -53,6 +56,16 @@ public sealed class HalfCoreTests(ITestOutputHelper output)
             using HostileClient client = new(nodes, node, kind, over.Token);
             await attack(client, node);
         }
+    }
+
+    /// <summary>Deletes the compared keys, and times the revert that brings them back.</summary>
+    private static async Task<TimeSpan> TimeRevertAsync(AccountClient client)
+    {
+        DeleteRangeRequest all = new() { Key = Bytes(Compared), RangeEnd = Bytes(Operations.EndOf(Compared)) };
+        long deletion = (await client.CallAsync(EtcdMethods.DeleteRange, all)).Header!.Revision;
+        Stopwatch clock = Stopwatch.StartNew();
+        await client.JsonAsync(HttpMethod.Post, $"/v1/revert?prefix={Compared}", new { to = $"{deletion - 1}" });
+        return clock.Elapsed;
     }
 
     private static Task CompareAsync(HostileClient client, int node)

@@ -18,14 +18,14 @@ internal sealed class ModestClient(ConfinedCluster cluster, string token, Stopwa
 
     private const string Lock = $"{Prefix}lock";
 
-    /// <summary>Three times the nodes' request timeout. A node that has not responded by then hangs.</summary>
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(15);
-
     private readonly ConcurrentQueue<(TimeSpan Time, string What)> _latencies = [];
     private long _fencingToken;
     private string? _lease;
 
     public ConcurrentQueue<string> Errors { get; } = [];
+
+    /// <summary>How long a step may take. By default three times the nodes' request timeout.</summary>
+    public TimeSpan Patience { get; init; } = TimeSpan.FromSeconds(15);
 
     public async Task LockAsync()
     {
