@@ -54,6 +54,10 @@ internal sealed class BackupWriter(
     private readonly ArchiveAuditor _allFiles = new(archive),
         _newestFiles = new(archive);
     private bool _auditsNewest;
+
+    // The lost files that this node's own audit has found.
+    private readonly SortedSet<ArchiveFile> _lostInAudit = new(ArchiveFile.ByName);
+
     private volatile IReadOnlyList<ArchiveFile> _backups = [];
     private long _archivedRevision;
 
@@ -154,7 +158,12 @@ internal sealed class BackupWriter(
     public void Refresh(ArchiveFile? found = null)
     {
         NoteProgress();
-        BackupManifest known = Manifest.WithLost(found is null ? [] : [found]);
+
+        // Remember only the losses that this listing cannot show again. Otherwise, after a file has come back, the
+        // nodes would keep reporting its loss to each other.
+        _lostInAudit.IntersectWith(Manifest.Lost);
+        _lostInAudit.UnionWith(found is null ? [] : [found]);
+        BackupManifest known = (Manifest with { Lost = Manifest.Lost.Clear() }).WithLost(_lostInAudit);
         BackupCatalog catalog = archive.ListNewest(known);
         BackupManifest manifest = Reconcile(known, catalog);
 

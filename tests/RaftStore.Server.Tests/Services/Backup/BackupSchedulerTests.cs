@@ -1,10 +1,14 @@
 using System.Security.Cryptography;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging.Abstractions;
 using RaftStore.Backup;
+using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Settings;
 using RaftStore.Contracts;
 using RaftStore.Kv.Store;
 using RaftStore.Node.Supervision;
 using RaftStore.Server;
+using RaftStore.Services.Backup;
 using RaftStore.Storage.Files;
 
 namespace RaftStore.Services.Tests.Backup;
@@ -197,6 +201,49 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
         await Eventually.HoldsAsync("the file is taken back", () =>
             Catalog().Manifest is { Repaired: [] } manifest && manifest.Keeps(file)
         );
+    }
+
+    // The test steps two writers itself, as two nodes would, on a target that the node's scheduler does not use.
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task File_MissingAndBack_IsNoLongerReportedAsLost(bool isRepairedByAnother)
+    {
+        RaftStoreServer node = await StartAsync(("backup-to", Target + "2"));
+        await PutAsync(node);
+        using BackupArchive archive = Open();
+        (BackupWriter writer, BackupWriter other) = (NewWriter(), NewWriter());
+        ArchiveFile file = writer.WriteBackup(meanwhile: () => { });
+        string path = Path.Combine(Target, file.Path);
+
+        File.Move(path, _directory.PathOf("away"));
+        writer.Refresh();
+        other.Refresh();
+        Assert.Contains(file.Name, writer.Damage);
+        if (isRepairedByAnother)
+        {
+            await PutAsync(node);
+            other.WriteBackup(meanwhile: () => { });
+        }
+
+        File.Move(_directory.PathOf("away"), path);
+        other.Audit(long.MaxValue, meanwhile: () => { });
+        writer.Refresh();
+
+        Assert.Null(writer.Damage);
+        Assert.Contains(writer.Backups, backup => backup.Name == file.Name);
+        writer.ReleaseChanges();
+        other.ReleaseChanges();
+
+        BackupWriter NewWriter() =>
+            new(
+                node.Services.GetRequiredService<LocalNode>(),
+                node.Services.GetRequiredService<ServerSettings>(),
+                archive,
+                NullLogger.Instance,
+                BlockingThread.Real,
+                stopping: new TaskCompletionSource().Task
+            );
     }
 
     // Defect: the node still reported the changes that it had written to the other target.
