@@ -37,8 +37,11 @@ public sealed class FirefoxTests
 
         await firefox.EvaluateAsync("document.querySelector('[aria-label=Key] .primary').click()");
         await ShowsAsync("Key", "Save");
-        await firefox.EvaluateAsync("document.querySelector('textarea').value = 'green'");
-        await firefox.EvaluateAsync("document.querySelector('textarea').dispatchEvent(new Event('input'))");
+
+        // One step, as typing is. A render between the two would put the old text back.
+        await firefox.EvaluateAsync(
+            "Object.assign(document.querySelector('textarea'), { value: 'green' }).dispatchEvent(new Event('input'))"
+        );
         await firefox.EvaluateAsync("document.querySelector('form.editor').requestSubmit()");
         await ShowsAsync("History", "bluegreen");
         Assert.Empty(await firefox.EvaluateAsync("errors.join()"));

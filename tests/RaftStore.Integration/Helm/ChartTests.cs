@@ -344,7 +344,16 @@ public sealed class ChartTests : IAsyncDisposable
             hasTlsAndUsers ? "tls.secretName=raftstore-tls" : "insecure=true,serviceMonitor.enabled=true"
         );
         await HasVotersAsync("1 2 3");
-        await KvctlAsync(0, "put", "k", "kept", "--endpoints", Regex.Match(notes, @"https?://\S+:7400").Value);
+
+        // The service's name resolves only some time after its pods are ready.
+        await PrintsAsync(
+            "revision",
+            "put",
+            "k",
+            "kept",
+            "--endpoints",
+            Regex.Match(notes, @"https?://\S+:7400").Value
+        );
         Assert.Equal(
             "abc",
             string.Concat(
@@ -403,7 +412,7 @@ public sealed class ChartTests : IAsyncDisposable
             "--timeout",
             "30s",
         ];
-        await KvctlAsync(0, ["put", "k", "kept", .. throughReplicas]);
+        await PrintsAsync("revision", ["put", "k", "kept", .. throughReplicas]);
         Assert.Equal("kept", await KvctlAsync(0, ["get", "k", .. throughReplicas]));
 
         // The job that shrinks the voters must leave the replicas alone.
