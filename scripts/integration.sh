@@ -316,7 +316,7 @@ need_package_tools() {
 need_extended_tools() {
   if ((EUID == 0)) && has apt-get; then
     from_debian strace:strace ip:iproute2 nft:nftables etcd:etcd-server etcdctl:etcd-client redis-server:redis-server shellcheck:shellcheck
-    from_debian logrotate:logrotate
+    from_debian logrotate:logrotate go:golang-go
     require_packages patroni postgresql python3-etcd3
   fi
   export NODE_PATH=$tools/npm/node_modules

@@ -15,7 +15,8 @@ public sealed class ProgramSettingsTests
             test ! -e pwned
             kvctl exec --prefix app/ -- sh -c 'exit 42' || echo $?
             kvctl exec --prefix app/ -- no-such-program 2>/dev/null || echo $?
-            kvctl exec --prefix app/ -- sh -c 'trap "exit 7" HUP; touch up; while :; do sleep 0.1; done' &
+            # Under nohup, SIGHUP would be ignored, and sh cannot trap such a signal.
+            env --default-signal=HUP kvctl exec --prefix app/ -- sh -c 'trap "exit 7" HUP; touch up; while :; do sleep 0.1; done' &
             until [ -e up ]; do sleep 0.1; done
             kill -HUP $!
             wait $! || echo $?
