@@ -439,7 +439,7 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
     private async Task<string> RefusalAsync(TestNode node)
     {
         int code = await node.Process.ExitCodeAsync();
-        string line = node.Process.Output.TrimEnd().Split('\n')[^1];
+        string line = node.Process.LastError;
         output.WriteLine($"The older build exits with {code}: {line}");
         Assert.Equal(3, code);
         return line;

@@ -19,7 +19,7 @@ public sealed class DataDirectoryTests
         wiped.Start();
 
         Assert.Equal(3, await wiped.Server.ExitCodeAsync());
-        string lastLine = LastLine(wiped.Server.Output);
+        string lastLine = wiped.Server.LastError;
         Assert.Contains(wiped.Name, lastLine);
         Assert.Contains("kvctl member replace", lastLine);
         Assert.Equal("v", (await cluster.GetAsync(other, "k")).Value);
@@ -48,7 +48,7 @@ public sealed class DataDirectoryTests
         );
 
         Assert.Equal(3, await restored.Server.ExitCodeAsync());
-        string lastLine = LastLine(restored.Server.Output);
+        string lastLine = restored.Server.LastError;
         Assert.Contains(restored.DataPath, lastLine);
         Assert.Contains($"kvctl member replace {restored.Name}", lastLine);
         await cluster.PutAsync(other, "k", "v2");
@@ -61,7 +61,7 @@ public sealed class DataDirectoryTests
 
         restored.Start();
         Assert.Equal(3, await restored.Server.ExitCodeAsync());
-        Assert.Contains($"kvctl member replace {restored.Name}", LastLine(restored.Server.Output));
+        Assert.Contains($"kvctl member replace {restored.Name}", restored.Server.LastError);
     }
 
     [Fact]
@@ -83,7 +83,7 @@ public sealed class DataDirectoryTests
         ]);
 
         Assert.Equal(3, await other.ExitCodeAsync());
-        Assert.Contains(node.DataPath, LastLine(other.Output));
+        Assert.Contains(node.DataPath, other.LastError);
     }
 
     [Fact]
@@ -104,7 +104,7 @@ public sealed class DataDirectoryTests
         ]);
 
         Assert.Equal(3, await second.ExitCodeAsync());
-        Assert.Contains(node.DataPath, LastLine(second.Output));
+        Assert.Contains(node.DataPath, second.LastError);
         await cluster.PutAsync(node, "k", "v");
     }
 
@@ -139,7 +139,7 @@ public sealed class DataDirectoryTests
         node.Start();
 
         Assert.Equal(3, await node.Server.ExitCodeAsync());
-        string lastLine = LastLine(node.Server.Output);
+        string lastLine = node.Server.LastError;
         Assert.Contains(Path.GetFileName(file), lastLine);
         Assert.Matches(@"offset \d+", lastLine);
     }
@@ -211,8 +211,6 @@ public sealed class DataDirectoryTests
             && match.GetInt64() >= view.Number("commitIndex");
         return knows ? view.Number("term") : null;
     }
-
-    private static string LastLine(string output) => output.TrimEnd().Split('\n')[^1];
 
     private static (string File, long Offset) Find(string directory, string text)
     {

@@ -44,7 +44,7 @@ public sealed class DiskFailureTests
 
         Assert.Equal(4, await node.Process.ExitCodeAsync());
         Assert.Contains("EIO", await File.ReadAllTextAsync(trace));
-        string lastLine = node.Process.Output.TrimEnd().Split('\n')[^1];
+        string lastLine = node.Process.LastError;
         Assert.Contains("fdatasync", lastLine);
         Assert.Contains(node.DataPath, lastLine);
 

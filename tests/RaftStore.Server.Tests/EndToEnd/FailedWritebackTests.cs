@@ -39,7 +39,7 @@ public sealed class FailedWritebackTests
         for (int i = 0; i < 100 && await PutAsync($"full{i}"); i++) { }
 
         Assert.Equal(4, await node.Process.ExitCodeAsync());
-        Assert.Contains("fdatasync", node.Process.Output.TrimEnd().Split('\n')[^1]);
+        Assert.Contains("fdatasync", node.Process.LastError);
 
         disk.FreeSpace();
         if (dropsCache)

@@ -28,7 +28,7 @@ public sealed class UnknownEntryTests
         {
             node.Start();
             Assert.Equal(5, await node.Server.ExitCodeAsync(TimeSpan.FromMinutes(2)));
-            string lastLine = LastLine(node);
+            string lastLine = node.Server.LastError;
             Assert.Contains($"Entry {index} of term 1 cannot be applied", lastLine);
             Assert.Contains("newer version", lastLine);
         }
@@ -53,7 +53,7 @@ public sealed class UnknownEntryTests
         Assert.Equal(3, await node.Server.ExitCodeAsync());
         Assert.Contains(
             $"This build is too old: the cluster uses rules version {RulesVersion.Latest + 1:D}",
-            LastLine(node)
+            node.Server.LastError
         );
     }
 
@@ -72,7 +72,7 @@ public sealed class UnknownEntryTests
         {
             node.Start();
             Assert.Equal(5, await node.Server.ExitCodeAsync(TimeSpan.FromMinutes(2)));
-            Assert.Contains("time", LastLine(node));
+            Assert.Contains("time", node.Server.LastError);
         }
     }
 
@@ -122,8 +122,6 @@ public sealed class UnknownEntryTests
             return process.Output;
         }
     }
-
-    private static string LastLine(TestNode node) => node.Server.Output.TrimEnd().Split('\n')[^1];
 
     /// <summary>Appends an entry to the log, as the node itself would have written it.</summary>
     /// <param name="clusterTimeMs">The cluster time of its batch; null for the same as before.</param>

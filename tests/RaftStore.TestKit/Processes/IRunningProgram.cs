@@ -6,6 +6,12 @@ public interface IRunningProgram : IDisposable
     /// <summary>Its output so far, standard error included.</summary>
     string Output { get; }
 
+    /// <summary>
+    /// The last line of its standard error, which explains a failure. It need not come last in <see cref="Output"/>,
+    /// because the two streams are read independently.
+    /// </summary>
+    string LastError { get; }
+
     bool HasExited { get; }
 
     /// <summary>Asks it to shut down, as SIGTERM does, and returns at once.</summary>

@@ -13,6 +13,7 @@ public sealed class ServerProcess : IRunningProgram
         _process = process;
         process.OutputDataReceived += Keep;
         process.ErrorDataReceived += Keep;
+        process.ErrorDataReceived += (_, line) => LastError = line.Data ?? LastError;
         process.BeginOutputReadLine();
         process.BeginErrorReadLine();
     }
@@ -27,6 +28,8 @@ public sealed class ServerProcess : IRunningProgram
             }
         }
     }
+
+    public string LastError { get; private set; } = "";
 
     public bool HasExited => _process.HasExited;
 

@@ -44,6 +44,8 @@ internal sealed class InProcessRun : IRunningProgram
         }
     }
 
+    public string LastError => Output.TrimEnd().Split('\n')[^1];
+
     public void Terminate() => _stop.Cancel();
 
     public void Kill()
