@@ -112,7 +112,9 @@ internal static partial class Program
     private static async Task RunAsync(ServerSettings settings, ILoggerFactory loggers)
     {
         ILogger log = loggers.CreateLogger("RaftStore.Host");
-        using CancellationTokenSource stop = new();
+
+        // Not disposed, because a signal's handler may still run after its registration has ended.
+        CancellationTokenSource stop = new();
         int signals = 0;
         using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, OnStopSignal);
         using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, OnStopSignal);

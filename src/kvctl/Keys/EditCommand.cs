@@ -40,7 +40,8 @@ internal sealed class EditCommand
     /// <summary>Handles the signals itself, because a Ctrl-C in the editor is meant for the editor.</summary>
     private async Task<int> RunAsync(Session session, CancellationToken cancellationToken)
     {
-        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        // Not disposed, because a signal's handler may still run after its registration has ended.
+        var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         using var interrupted = PosixSignalRegistration.Create(PosixSignal.SIGINT, Handle);
         using var terminated = PosixSignalRegistration.Create(PosixSignal.SIGTERM, Handle);
         try

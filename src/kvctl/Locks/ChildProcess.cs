@@ -109,8 +109,10 @@ internal static partial class ChildProcess
         ];
         try
         {
+            // Not disposed, because a signal's handler may still run after its registration has ended.
+            CancellationTokenSource terminated = new();
+
             // The child already runs before Start returns. A SIGTERM that comes then is forwarded after the start.
-            using CancellationTokenSource terminated = new();
             using var listening = PosixSignalRegistration.Create(PosixSignal.SIGTERM, _ => terminated.Cancel());
             using Process process = Start(start);
             using IDisposable? reaping = orphans?.StartReaping(process.Id);
