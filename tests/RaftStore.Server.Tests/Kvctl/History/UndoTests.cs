@@ -116,6 +116,7 @@ public sealed class UndoTests : IAsyncLifetime
         Uri follower = cluster.Nodes.First(node => node != leader).Endpoint;
 
         Shell.Ran dryRun = await DeleteAsync(isTerminal: false, "--dry-run");
+        Assert.True(dryRun.Code == 0, dryRun.Error);
         Shell.Ran declined = await DeleteAsync(isTerminal: true);
         Assert.Equal((0, 1, 2), (dryRun.Code, declined.Code, await root.CountAsync(KeyRange.All)));
         Shell.Ran deleted = await DeleteAsync(isTerminal: true, "--yes");
