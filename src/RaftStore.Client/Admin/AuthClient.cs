@@ -4,6 +4,10 @@ namespace RaftStore.Client;
 /// Manages users, roles, tokens and issuers. Thread-safe. Except for <see cref="IsEnabledAsync"/>,
 /// <see cref="LogInAsync"/> and <see cref="LogOutAsync"/>, all calls need the permission <c>auth</c>.
 /// </summary>
+/// <remarks>
+/// A change that may have reached a node is not retried, and fails with <see cref="WriteOutcome.Unknown"/>. These
+/// changes have no idempotency key, so a delayed attempt could undo a later change, such as a revoked permission.
+/// </remarks>
 public sealed class AuthClient
 {
     private const string Target = "/v1/auth";
@@ -90,16 +94,7 @@ public sealed class AuthClient
     {
         ApiRequest call = Change(HttpMethod.Put, "users", name)
             .WithJson(new(password, roles), ApiJson.Default.PutUserRequest);
-
-        // A repeated creation would fail, because it would find the user that the first attempt created.
-        return WriteAsync(
-            call with
-            {
-                Condition = condition.Header,
-                IsRepeatable = condition != WriteCondition.IfAbsent,
-            },
-            cancellationToken
-        );
+        return WriteAsync(call with { Condition = condition.Header }, cancellationToken);
     }
 
     /// <summary>Deletes a user, and revokes the user's login tokens.</summary>
@@ -196,7 +191,7 @@ public sealed class AuthClient
         return _runner.RunAsync(
             call with
             {
-                IsRepeatable = true,
+                IsRepeatable = request.DryRun,
             },
             ApiJson.Default.ApplyAccessResponse,
             cancellationToken
@@ -216,10 +211,7 @@ public sealed class AuthClient
             };
         }
 
-        return ApiRequest.Write(method, $"{Target}/{kind}/{Uri.EscapeDataString(name)}") with
-        {
-            IsRepeatable = true,
-        };
+        return ApiRequest.Write(method, $"{Target}/{kind}/{Uri.EscapeDataString(name)}");
     }
 
     private async Task WriteAsync(ApiRequest call, CancellationToken cancellationToken) =>

@@ -112,6 +112,10 @@ internal static class RequestErrors
             "lease grant" or "lease revoke" => "look at kvctl lease list",
             "auth apply" or "issuer add" or "issuer map" or "issuer unmap" or "issuer delete" =>
                 "check the result (kvctl auth export)",
+            "auth enable" or "auth disable" => "look at kvctl auth status",
+            "user password" => "try the new password (kvctl login)",
+            _ when command.Split(' ') is [("user" or "role" or "token") and var kind, _] =>
+                $"look at kvctl {kind} list",
             _ when command.StartsWith("member ") => "check the members (kvctl member list)",
             _ => "read the key",
         };

@@ -1,5 +1,6 @@
 using System.Net.Sockets;
 using RaftStore.Client.Tests.Fakes;
+using RaftStore.Contracts;
 
 namespace RaftStore.Client.Tests.Retries;
 
@@ -11,8 +12,13 @@ public sealed class WriteRetryTests
 
     public static TheoryData<string> Writes => ["put", "put-empty", "delete", "delete-range"];
 
+    // A delayed attempt of one of these could bring back a user or a permission that a later call has removed.
+    public static TheoryData<string> AccessChanges =>
+        ["put-user", "put-role", "delete-user", "delete-role", "delete-token", "delete-issuer", "apply-access"];
+
     [Theory]
     [MemberData(nameof(Writes))]
+    [MemberData(nameof(AccessChanges))]
     public async Task Write_ConnectionClosedWithoutResponse_IsUnknownAndSentOnce(string write)
     {
         using var server = new ScriptedServer(Reply.Close);
@@ -63,6 +69,7 @@ public sealed class WriteRetryTests
 
     [Theory]
     [MemberData(nameof(Writes))]
+    [MemberData(nameof(AccessChanges))]
     public Task Write_NoResponseInTime_IsUnknownAndSentOnce(string write) =>
         Clients.WithEnoughTimeAsync(async timeout =>
         {
@@ -89,6 +96,7 @@ public sealed class WriteRetryTests
 
     [Theory]
     [MemberData(nameof(Writes))]
+    [MemberData(nameof(AccessChanges))]
     public async Task Write_ConnectionRefusedEverywhere_IsNotApplied(string write)
     {
         using RaftStoreClient client = Clients.WithLongTimeouts(
@@ -306,6 +314,13 @@ public sealed class WriteRetryTests
             "put-empty" => client.PutAsync("k", ""),
             "delete" => client.DeleteAsync("k"),
             "delete-range" => client.DeleteRangeAsync(KeyRange.Prefix("k")),
+            "put-user" => client.Auth.PutUserAsync("ada", "a long password", ["root"]),
+            "put-role" => client.Auth.PutRoleAsync(new RoleInfo { Name = "app" }),
+            "delete-user" => client.Auth.DeleteUserAsync("ada"),
+            "delete-role" => client.Auth.DeleteRoleAsync("app"),
+            "delete-token" => client.Auth.DeleteTokenAsync("job"),
+            "delete-issuer" => client.Auth.DeleteIssuerAsync("ci"),
+            "apply-access" => client.Auth.ApplyAsync(new ApplyAccessRequest(new AccessFile())),
             _ => throw new ArgumentException(write),
         };
 }

@@ -271,6 +271,20 @@ public sealed class DataCommandTests
         Assert.Equal($"kvctl: put: {said}D.", ran.Error.TrimEnd());
     }
 
+    [Theory]
+    [InlineData("user roles ada app", "kvctl user list")]
+    [InlineData("role delete app", "kvctl role list")]
+    [InlineData("token delete job", "kvctl token list")]
+    [InlineData("auth enable", "kvctl auth status")]
+    public async Task AccessChange_OutcomeUnknown_NamesTheCommandThatShowsIt(string command, string check)
+    {
+        using var server = new ScriptedServer(Reply.Problem(504, "x", "unknown"));
+
+        Shell.Ran ran = await Shell.RunAsync(server, [.. command.Split(' '), "--timeout", "60s"]);
+
+        ran.AssertReports(5, $"look at {check} before you repeat it");
+    }
+
     [Fact]
     public async Task Remove_RefusedWithAnApiFlag_NamesTheOptionOfKvctl()
     {
