@@ -6,6 +6,12 @@ namespace RaftStore.Kvctl.Migration;
 /// <summary>A text file in memory, as UTF-8 without a byte order mark. Its errors name a position.</summary>
 internal sealed class SourceText
 {
+    private static readonly JsonReaderOptions JsonOptions = new()
+    {
+        CommentHandling = JsonCommentHandling.Skip,
+        AllowTrailingCommas = true,
+    };
+
     private readonly ReadOnlyMemory<byte> _text;
     private readonly string _what;
 
@@ -67,10 +73,7 @@ internal sealed class SourceText
     /// </param>
     public void ReadJson(JsonReading read)
     {
-        Utf8JsonReader reader = new(
-            Bytes,
-            new() { CommentHandling = JsonCommentHandling.Skip, AllowTrailingCommas = true }
-        );
+        Utf8JsonReader reader = new(Bytes, JsonOptions);
         try
         {
             reader.Read();
@@ -91,11 +94,29 @@ internal sealed class SourceText
         {
             // The message ends with a position that counts from 0. After a misspelled literal it quotes the rest of the
             // file, which may hold secrets.
-            string reason = Bytes[(int)reader.BytesConsumed..] is [(byte)'t' or (byte)'f' or (byte)'n', ..]
+            string reason = Bytes[FindSyntaxError()..] is [(byte)'t' or (byte)'f' or (byte)'n', ..]
                 ? "expected true, false, null or a quoted string"
                 : e.Message.Split(" LineNumber:")[0].TrimEnd('.');
             throw Error($"line {e.LineNumber + 1}, column {e.BytePositionInLine + 1}", $"is not valid JSON: {reason}");
         }
+    }
+
+    /// <summary>
+    /// The offset of the first invalid token. The failed reader cannot tell, because a copy of it may have read ahead.
+    /// </summary>
+    private int FindSyntaxError()
+    {
+        Utf8JsonReader reader = new(Bytes, JsonOptions);
+        try
+        {
+            while (reader.Read()) { }
+        }
+        catch (JsonException)
+        {
+            // The reader stays at the token that it has refused.
+        }
+
+        return (int)reader.BytesConsumed;
     }
 
     private UsageException ErrorAt(int offset, string fault)

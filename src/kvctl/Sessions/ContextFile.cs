@@ -74,7 +74,9 @@ internal sealed class ContextFile
         }
         catch (Exception e) when (e is JsonException or IOException or UnauthorizedAccessException)
         {
-            throw new UsageException($"the saved contexts cannot be read: correct or remove {path} ({e.Message})");
+            // The message of a syntax error may quote the saved tokens.
+            string reason = e is JsonException { LineNumber: { } line } ? $"line {line + 1} is not JSON" : e.Message;
+            throw new UsageException($"the saved contexts cannot be read: correct or remove {path} ({reason})");
         }
     }
 

@@ -139,6 +139,18 @@ public sealed class ContextCommandTests : IDisposable
         ran.AssertReports(2, "there is no directory /proc/nope/kvctl; set XDG_CONFIG_HOME");
     }
 
+    [Fact]
+    public async Task List_MisspelledLiteral_QuotesNoToken()
+    {
+        Directory.CreateDirectory(Path.GetDirectoryName(File)!);
+        await System.IO.File.WriteAllTextAsync(File, "{\n\"current\": test,\n\"tokens\": {\"http://a/\": \"s3cret\"}}");
+
+        Shell.Ran ran = await RunAsync("context", "list");
+
+        ran.AssertReports(2, "line 2 is not JSON");
+        Assert.DoesNotContain("s3cret", ran.Error);
+    }
+
     private static ScriptedServer Cluster() =>
         new(request =>
             request.Target == "/v1/status"

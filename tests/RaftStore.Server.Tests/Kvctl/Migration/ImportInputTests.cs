@@ -25,6 +25,7 @@ public sealed class ImportInputTests
     [InlineData("json", "{\"a\":1,\n\"b\":\"\u00ff\"}", "line 2, column 6 of standard input is not UTF-8")]
     [InlineData("json", "{\"\u00ff\":1}", "is not UTF-8")]
     [InlineData("json", "{\"a\":\"\\ud800\"}", "is not UTF-8")]
+    [InlineData("consul", """[{"key":"a","value":nul},{"key":"password"}]""", "null or a quoted string\n")]
     [InlineData("consul", "{}", "is not an array")]
     [InlineData(
         "consul",
