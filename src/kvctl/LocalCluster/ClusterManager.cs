@@ -93,7 +93,7 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
         context.Print(
             $"""
 
-            Dashboard: {_cluster.ClientUrl(1)}/ui/
+            Dashboard: {_cluster.ClientUrl(_cluster.Nodes[0])}/ui/
 
             Three things to try:
               {context.KvctlName} put greeting hello

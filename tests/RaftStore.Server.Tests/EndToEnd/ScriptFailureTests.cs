@@ -84,16 +84,17 @@ public sealed class ScriptFailureTests : IAsyncLifetime
     public async Task Up_StoppedNodeWasRemoved_GoesOnWithoutIt()
     {
         Assert.Equal(0, (await RunAsync(_basePort, "up")).Code);
-        Assert.Equal(0, (await RunAsync(_basePort, "stop", "3")).Code);
-        using (RaftStoreClient client = new($"http://127.0.0.1:{_basePort + 1}"))
+        Assert.Equal(0, (await RunAsync(_basePort, "stop", "1")).Code);
+        using (RaftStoreClient client = new($"http://127.0.0.1:{_basePort + 2}"))
         {
-            await client.Members.RemoveAsync("n3");
+            await client.Members.RemoveAsync("n1");
         }
 
         (int code, string output) = await RunAsync(_basePort, "up");
 
         Assert.True(code == 0, output);
-        Assert.Contains("n3 was removed from the cluster, so it stays out.", output);
+        Assert.Contains("n1 was removed from the cluster, so it stays out.", output);
+        Assert.Contains($"Dashboard: http://127.0.0.1:{_basePort + 2}/ui/", output);
     }
 
     [Fact]
