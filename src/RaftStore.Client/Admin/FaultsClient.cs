@@ -40,12 +40,13 @@ public sealed class FaultsClient
     public Task<NodeFaults> HealAsync(Uri node, CancellationToken cancellationToken = default) =>
         SendAsync(Request(HttpMethod.Delete, node), cancellationToken);
 
-    // Fault requests are idempotent, so they are sent as reads, which can always be retried.
+    // A change is a write, and so is not sent twice. A delayed attempt could bring back a fault that was healed.
     private static ApiRequest Request(HttpMethod method, Uri node) =>
         new()
         {
             Method = method,
             Target = "/v1/faults",
+            IsWrite = method != HttpMethod.Get,
             OnlyEndpoint = node,
         };
 

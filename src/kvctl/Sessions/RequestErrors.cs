@@ -74,7 +74,8 @@ internal static class RequestErrors
     {
         if (failure.MayHaveBeenApplied())
         {
-            return $"outcome unknown: it may have been applied, so {HowToVerify(command)} before you repeat it. ";
+            return "outcome unknown: it may have been applied, or may still be, "
+                + $"so {HowToVerify(command)} before you repeat it. ";
         }
 
         bool isWrite =

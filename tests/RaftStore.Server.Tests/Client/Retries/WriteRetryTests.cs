@@ -50,6 +50,24 @@ public sealed class WriteRetryTests
         Assert.Equal(1, server.Connections);
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task ChangeFaults_ConnectionClosedWithoutResponse_IsUnknownAndSentOnce(bool heals)
+    {
+        using var server = new ScriptedServer(Reply.Close);
+        using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
+
+        RaftStoreException failure = await Clients.FailsAsync(() =>
+            heals
+                ? client.Faults.HealAsync(server.Endpoint)
+                : client.Faults.ChangeAsync(server.Endpoint, new FaultChange { To = ["n2"], Drop = true })
+        );
+
+        Assert.Equal(WriteOutcome.Unknown, failure.Outcome);
+        Assert.Single(server.Requests);
+    }
+
     [Fact]
     public async Task Put_ResponseCutAtAnyByte_IsUnknownAndSentOnce()
     {

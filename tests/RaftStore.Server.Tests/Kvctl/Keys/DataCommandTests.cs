@@ -253,12 +253,22 @@ public sealed class DataCommandTests
 
     [Theory]
     [InlineData(503, "not-applied", 4, "not applied. ")]
-    [InlineData(504, "unknown", 5, "outcome unknown: it may have been applied, so read the key before you repeat it. ")]
+    [InlineData(
+        504,
+        "unknown",
+        5,
+        "outcome unknown: it may have been applied, or may still be, so read the key before you repeat it. "
+    )]
     [InlineData(507, "not-applied", 4, "not applied. ")]
     [InlineData(413, "not-applied", 2, "not applied. ")]
     [InlineData(400, "not-applied", 2, "not applied. ")]
     [InlineData(403, "not-applied", 7, "not applied. ")]
-    [InlineData(500, null, 5, "outcome unknown: it may have been applied, so read the key before you repeat it. ")]
+    [InlineData(
+        500,
+        null,
+        5,
+        "outcome unknown: it may have been applied, or may still be, so read the key before you repeat it. "
+    )]
     public async Task Put_Refused_SaysTheOutcomeAndTheServersReason(int status, string? outcome, int code, string said)
     {
         using var server = new ScriptedServer(Reply.Problem(status, "x", outcome));
