@@ -5,8 +5,8 @@ namespace RaftStore.Client;
 /// <see cref="LogInAsync"/> and <see cref="LogOutAsync"/>, all calls need the permission <c>auth</c>.
 /// </summary>
 /// <remarks>
-/// A change that may have reached a node is not retried, and fails with <see cref="WriteOutcome.Unknown"/>. These
-/// changes have no idempotency key, so a delayed attempt could undo a later change, such as a revoked permission.
+/// A change whose response is lost fails with <see cref="WriteOutcome.Unknown"/>. It is not retried, because it has no
+/// idempotency key: the first attempt could arrive after the retry, and bring back a permission revoked since.
 /// </remarks>
 public sealed class AuthClient
 {
