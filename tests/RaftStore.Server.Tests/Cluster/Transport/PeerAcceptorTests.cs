@@ -286,10 +286,16 @@ public sealed class PeerAcceptorTests
 
     private static Socket Welcomed(PeerNodeHarness node, PeerChannel channel)
     {
+        int before = CountConnections();
         Socket socket = node.Connect();
         socket.Send(HandshakeFrames.Encode(node.HelloFrom(2, channel)));
         Assert.Equal(HandshakeRefusal.None, PeerNodeHarness.ReadResponse(socket).Refusal);
+
+        // The node responds before it registers the connection, so a later one could overtake this one.
+        Eventually.True(() => CountConnections() > before, "the connection is registered");
         return socket;
+
+        int CountConnections() => node.Log.Lines.Count(line => line.Contains($"connected for {channel} from"));
     }
 
     private static byte[] Announce(uint length)
