@@ -8,7 +8,7 @@
 #
 # --release checks a release, and publishes nothing. It builds every artifact,
 # and runs the default suites on the programs from the Debian package. A skipped
-# suite counts as failed. It needs root and Debian 12, and takes less than two
+# suite counts as failed. It needs root and Debian 12, and takes up to three
 # hours on two cores. To save time, four suites run in the background, and their
 # output comes just before the table.
 #
