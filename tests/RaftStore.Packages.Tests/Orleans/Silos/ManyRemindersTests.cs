@@ -52,12 +52,12 @@ public sealed class ManyRemindersTests
         string store =
             $"{string.Join(',', cluster.Nodes.Select(node => node.ClientAddress))};{cluster.RootLogin};Timeout=2m";
         Stopwatch clock = Stopwatch.StartNew();
-        await using (TestSilo first = new(store, "first"))
+        await using (TestSilo first = new(store, "first", responseTimeout: Eventually.Deadline))
         {
             await first.StartAsync();
             Log("the first silo runs");
 
-            // Orleans gives each call 30 s, and on a busy machine a call also waits for the others in its chunk.
+            // A call also waits for the others in its chunk, and that counts toward its timeout.
             foreach (int[] keys in Enumerable.Range(0, Reminders).Chunk(200))
             {
                 await Task.WhenAll(
@@ -69,7 +69,7 @@ public sealed class ManyRemindersTests
             await first.StopAsync();
         }
 
-        await using TestSilo second = new(store, "second");
+        await using TestSilo second = new(store, "second", responseTimeout: Eventually.Deadline);
         await second.StartAsync();
         Log("the second silo runs");
 

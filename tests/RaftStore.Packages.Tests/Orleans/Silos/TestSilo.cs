@@ -22,11 +22,13 @@ internal sealed class TestSilo : IFatalErrorHandler, IAsyncDisposable
         : this(store.ConnectionString, name, store.CreateLink(), fromConfiguration) { }
 
     /// <param name="link">Cuts the silo off from the store when it is killed; null for none.</param>
+    /// <param name="responseTimeout">How long a call of a grain may take; null for Orleans' default.</param>
     public TestSilo(
         string connectionString,
         string name,
         RaftStoreTestLink? link = null,
-        bool fromConfiguration = false
+        bool fromConfiguration = false,
+        TimeSpan? responseTimeout = null
     )
     {
         (Name, _link) = (name, link);
@@ -43,6 +45,9 @@ internal sealed class TestSilo : IFatalErrorHandler, IAsyncDisposable
                 silo.UseRaftStoreClustering().UseRaftStoreReminderService().AddRaftStoreGrainStorageAsDefault();
             }
 
+            silo.Configure<SiloMessagingOptions>(options =>
+                options.ResponseTimeout = responseTimeout ?? options.ResponseTimeout
+            );
             Configure(silo);
         });
         _host = builder.Build();
