@@ -55,23 +55,12 @@ public sealed class LifecycleTests
         await DropMessagesAsync(cluster.Nodes.Take(2), to: late);
         await FillAsync(cluster, megabytes: 60);
 
-        // strace slows down the thread that reads snapshots, and holds it while strace itself is frozen.
-        string thread = Path.GetFileName(
-            Directory
-                .GetDirectories($"/proc/{late.Process.Id}/task")
-                .Single(task => File.ReadAllText($"{task}/comm").Contains("snap"))
-        );
-        using (
-            ServerProcess slowDisk = ServerProcess.StartProgram([
-                .. new[] { "strace", "-o", "/dev/null", "-p", thread },
-                .. new[] { "-e", "trace=pread64", "-e", "inject=pread64:delay_enter=30ms" },
-            ])
-        )
+        using (SlowThread reader = new(late, "snap"))
         {
-            await slowDisk.PrintsAsync("attached");
+            await reader.AttachedAsync();
             await Task.WhenAll(cluster.Nodes.Select(node => SendAsync(node, "DELETE /v1/faults")));
             await RefusesAsync(cluster, late, "loading a snapshot");
-            slowDisk.Signal(Signals.Stop);
+            await reader.HoldAsync();
 
             await Expect(browser.Card("Alarms")).ToContainTextAsync("loading a snapshot");
             await ExpectUnhealthyAsync(late, browser, own);
