@@ -22,7 +22,9 @@ internal sealed class TestSilo : IFatalErrorHandler, IAsyncDisposable
         : this(store.ConnectionString, name, store.CreateLink(), fromConfiguration) { }
 
     /// <param name="link">Cuts the silo off from the store when it is killed; null for none.</param>
-    /// <param name="responseTimeout">How long a call of a grain may take; null for Orleans' default.</param>
+    /// <param name="responseTimeout">
+    /// How long a call may take, to a grain or to a system target such as the reminder service; null for the defaults.
+    /// </param>
     public TestSilo(
         string connectionString,
         string name,
@@ -45,9 +47,15 @@ internal sealed class TestSilo : IFatalErrorHandler, IAsyncDisposable
                 silo.UseRaftStoreClustering().UseRaftStoreReminderService().AddRaftStoreGrainStorageAsDefault();
             }
 
-            silo.Configure<SiloMessagingOptions>(options =>
-                options.ResponseTimeout = responseTimeout ?? options.ResponseTimeout
-            );
+            if (responseTimeout is { } timeout)
+            {
+                silo.Configure<SiloMessagingOptions>(options =>
+                {
+                    options.ResponseTimeout = timeout;
+                    options.SystemResponseTimeout = timeout;
+                });
+            }
+
             Configure(silo);
         });
         _host = builder.Build();
