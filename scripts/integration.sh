@@ -8,9 +8,9 @@
 #
 # --release checks a release, and publishes nothing. It builds every artifact,
 # and runs the default suites on the programs from the Debian package. A skipped
-# suite counts as failed. It needs root and Debian 12, and takes up to three
-# hours on two cores. To save time, four suites run in the background, and their
-# output comes just before the table.
+# suite counts as failed. It needs root and Debian 12, and takes hours on two
+# cores. To save time, three suites run in the background, and their output
+# comes just before the table.
 #
 #   --soak     adds the suites that run only if named, which take three hours
 #   --resume   leaves out the suites that the last check passed on this commit
@@ -149,7 +149,7 @@ Stability     named    anyone  need_native test_suite
 Zones         named    root    need_wirefilter test_suite'
 
 # These run beside the other suites of a release check. The simulator takes only the CPU time that is left over, and the others mostly wait.
-readonly BACKGROUND_SUITES='Simulator|Backups|Dashboard|Kubernetes'
+readonly BACKGROUND_SUITES='Simulator|Dashboard|Kubernetes'
 
 readonly KUBERNETES_VERSION=1.34.3 HELM_VERSION=4.2.0 LAST_RELEASE_COMMIT=401e0f87e2516a311640c8814ecff261b6af2f76
 tools=$BUILD_DIR/tools results=$BUILD_DIR/integration
@@ -416,7 +416,8 @@ need_script_copy() { scripts/kvctl --version; }
 
 test_processes() { run_tests RaftStore.sln --no-build --filter 'Category=Processes&Category!=Extended'; }
 
-test_extended() { run_tests RaftStore.sln --no-build --filter Category=Extended; }
+# One project at a time, because some of these tests need the machine to themselves.
+test_extended() { run_tests RaftStore.sln --no-build --filter Category=Extended -- RunConfiguration.MaxCpuCount=1; }
 
 test_clusters() {
   run_tests tests/RaftStore.Server.Tests --no-build \
